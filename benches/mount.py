@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the real cache. Usage: .ci/servers benches/mount.py STORMGLASS [mounts] [appends] [files] [directory]
+"""Measures the real cache. Usage: .ci/lib/servers benches/mount.py STORMGLASS [mounts] [appends] [files] [directory]
 
 mounts     Stormglass, rclone and s3fs on one MinIO, each with its cache on disk
 appends    the cost of appending 100 bytes to a stored file of 16 MiB and of 1 GB, until `close` returns

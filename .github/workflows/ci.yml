@@ -26,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # .ci/released-scenarios reads the commit of the release.
+          # .ci/compatibility/released-scenarios reads the commit of the release.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
       - uses: mamba-org/setup-micromamba@v2
@@ -78,7 +78,7 @@ jobs:
         run: cargo test --locked --no-fail-fast
       - run: |
           cargo build --locked --bin stormglass
-          .ci/platforms hashes target/debug/stormglass >hashes.txt
+          .ci/checks/platforms hashes target/debug/stormglass >hashes.txt
       - uses: actions/upload-artifact@v4
         with: {name: "${{ matrix.runner }}", path: hashes.txt}
 

@@ -32,7 +32,7 @@ fn pages() -> Vec<(String, String)> {
     paths.iter().map(page).collect()
 }
 
-/// The pages whose blocks stand alone. `.ci/tutorials` follows each tutorial from its start.
+/// The pages whose blocks stand alone. `.ci/checks/tutorials` follows each tutorial from its start.
 fn pages_but_tutorials() -> impl Iterator<Item = (String, String)> {
     pages().into_iter().filter(|(page, _)| !page.starts_with("docs/tutorials/"))
 }

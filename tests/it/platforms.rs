@@ -1,4 +1,4 @@
-//! The code path of macOS, which `STORMGLASS_PORTABLE=1` forces on Linux. `.ci/platforms` compares more traces, and checks arm64.
+//! The code path of macOS, which `STORMGLASS_PORTABLE=1` forces on Linux. `.ci/checks/platforms` compares more traces, and checks arm64.
 #![expect(clippy::disallowed_methods, reason = "it starts this test's binary again")]
 
 use std::process::Command;

@@ -36,7 +36,7 @@ fn the_readme_shows_the_screens_of_a_crash_a_taint_and_a_restore() {
         }
     }
 
-    // `.ci/tutorials` compares that page with the program.
+    // `.ci/checks/tutorials` compares that page with the program.
     let tutorial = include_str!("../../docs/tutorials/compose.md");
     for line in blocks.flat_map(str::lines) {
         assert!(tutorial.lines().any(|shown| shown == line), "README.md shows\n{line}\nbut the tutorial does not");

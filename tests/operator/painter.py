@@ -1,4 +1,4 @@
-"""A small operator for the checks of `.ci/operator-cases`. Its custom resource is the ConfigMap `order`.
+"""A small operator for the checks of `.ci/real-programs/operator-cases`. Its custom resource is the ConfigMap `order`.
 
 Usage: painter.py HABIT [RESOURCE]. Its paint is a Secret, or an object of that resource.
 Each habit with a bug has a correct twin. A habit runs once a second.

@@ -3,7 +3,7 @@
 //! ```sh
 //! cargo test --test real mount::              # needs FUSE; `.ci/run` runs it
 //! cargo test --test real ext4::               # needs root, loop devices and mkfs.ext4; `.ci/nightly ext4` runs it
-//! .ci/servers cargo test --test real stores:: # needs MinIO and Apache; `.ci/nightly real` runs it
+//! .ci/lib/servers cargo test --test real stores:: # needs MinIO and Apache; `.ci/nightly real` runs it
 //! .ci/nightly upgrade                         # builds the last release, and runs `upgrade::` with it
 //! ```
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "real processes, files and time")]

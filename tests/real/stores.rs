@@ -1,4 +1,4 @@
-//! MinIO and Apache, as `.ci/servers` starts them.
+//! MinIO and Apache, as `.ci/lib/servers` starts them.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -13,7 +13,7 @@ use crate::table::{self, Failed, mount};
 use crate::up::{Up, stdout, until};
 
 fn variable(name: &str) -> String {
-    std::env::var("SERVERS").expect("*** NOT RUN: this test needs MinIO and Apache; run it through .ci/servers");
+    std::env::var("SERVERS").expect("*** NOT RUN: this test needs MinIO and Apache; run it through .ci/lib/servers");
     std::env::var(name).unwrap()
 }
 
@@ -113,5 +113,5 @@ fn a_tree_reaches_the_bucket_whole_while_three_leaders_are_killed() {
 
 #[test]
 fn no_version_is_lost_in_a_bucket() {
-    run_sequences(Some(&Minio::start()), ".ci/servers cargo test --test real stores::no_version_is_lost");
+    run_sequences(Some(&Minio::start()), ".ci/lib/servers cargo test --test real stores::no_version_is_lost");
 }

@@ -1,6 +1,6 @@
 //! The events at which storms inject faults: those that runs of the built-in storms produce.
 //!
-//! `.ci/triggers` makes the table from a corpus. Each line has a kind of cluster, a role, the percentage of runs with the event, and its pattern.
+//! `.ci/measure/triggers` makes the table from a corpus. Each line has a kind of cluster, a role, the percentage of runs with the event, and its pattern.
 
 use super::Scene;
 use crate::base::Stream;

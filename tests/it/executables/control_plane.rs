@@ -1,4 +1,4 @@
-//! The keys `control_plane` and `ready`, as far as they need none of the real programs. `.ci/operators` runs those.
+//! The keys `control_plane` and `ready`, as far as they need none of the real programs. `.ci/real-programs/operators` runs those.
 
 use super::{BOX, Place, assert_has};
 

@@ -1,4 +1,4 @@
-//! The built-in workloads of databases, on the machine's Redis. `.ci/workloads` has the other systems.
+//! The built-in workloads of databases, on the machine's Redis. `.ci/real-programs/workloads` has the other systems.
 
 use serde_json::json;
 

@@ -25,7 +25,7 @@ fn with_archive(scenario: &str, compose: &str) -> Place {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn each_case_of_the_table_prints_what_docker_has_printed() {
-    let mut command = Command::new(".ci/docker-cases");
+    let mut command = Command::new(".ci/docker/docker-cases");
     command.args(["--without-docker", "--jobs", "1", env!("CARGO_BIN_EXE_stormglass")]);
 
     Place::ends(0, command);
@@ -39,7 +39,7 @@ fn the_runner_takes_neither_silence_nor_a_failure_for_agreement() {
         let place =
             Place::new("").with("table", &format!("=== a\n--- compose.yaml\n{compose}\n--- output\n{output}\n"));
 
-        let mut runner = Command::new(".ci/docker-cases");
+        let mut runner = Command::new(".ci/docker/docker-cases");
         runner.args(["--without-docker", env!("CARGO_BIN_EXE_stormglass")]).arg(place.0.path().join("table"));
         assert!(Place::ends(1, runner).contains("0 of 1 cases agree"), "{command}");
     }

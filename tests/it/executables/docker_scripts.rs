@@ -1,4 +1,4 @@
-//! `stormglass script`, as far as it needs no Docker. `.ci/docker-scripts` runs such scripts on real Docker.
+//! `stormglass script`, as far as it needs no Docker. `.ci/docker/docker-scripts` runs such scripts on real Docker.
 
 use std::process::Command;
 

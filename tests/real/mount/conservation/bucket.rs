@@ -42,7 +42,7 @@ impl Minio {
         server.envs([("MINIO_ROOT_USER", USER), ("MINIO_ROOT_PASSWORD", PASSWORD)]);
         server.envs([("MINIO_BROWSER", "off"), ("MINIO_UPDATE", "off")]);
         let process = server.stdout(Stdio::null()).spawn();
-        let process = process.expect("*** NOT RUN: this test needs MinIO; run it through .ci/servers");
+        let process = process.expect("*** NOT RUN: this test needs MinIO; run it through .ci/lib/servers");
         let minio = Self { process, address, prefixes: AtomicU64::new(0), _ports: ports, _data: data };
 
         until("MinIO", || request(address, "GET", "/minio/health/cluster", &[]).ok());
