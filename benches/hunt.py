@@ -25,7 +25,7 @@ from pathlib import Path
 
 CAP = int(os.environ.get("CAP", 300))
 TRIALS = int(os.environ.get("TRIALS", 3))
-# Of the bugs in scenarios/planted/README.md, those that the storms of cefd1c3 are slow to find.
+# Of the bugs in docs/results/planted-bugs.md, those that the storms of cefd1c3 are slow to find.
 BUGS = """finished-pod-keeps-disk files-renumbered half-install-taken-for-whole deposed-writer append-repeated late-pin
 kubelet-forgets-containers installed-unsaved unsynced-block snapshot-ahead retry-as-new block-name-unsynced block-names-trusted
 vote-not-durable unverified-block election-node-stays""".split()

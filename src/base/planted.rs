@@ -309,7 +309,7 @@ mod tests {
 
     #[test]
     fn the_documentation_tells_of_each() {
-        let table = include_str!("../../scenarios/planted/README.md");
+        let table = include_str!("../../docs/results/planted-bugs.md");
         let missing: Vec<_> = Bugs::ALL.each().filter(|(_, bug)| !table.contains(&format!("| `{bug}` |"))).collect();
         assert_eq!(missing, []);
     }
