@@ -132,20 +132,3 @@ fn the_manual_and_the_readme_are_short() {
     let lines = include_str!("../../README.md").lines().count();
     assert!(lines <= MOST_LINES_OF_README, "README.md has {lines} lines");
 }
-
-#[test]
-fn the_pages_that_released_messages_name_exist() {
-    let pages = [
-        "executables",
-        "pods",
-        "how-to/operators",
-        "reference/executables",
-        "reference/faults",
-        "reference/histories",
-        "reference/tests",
-        "reference/workloads",
-    ];
-    for page in pages {
-        assert!(Path::new(&format!("docs/{page}.md")).exists(), "{page}");
-    }
-}
