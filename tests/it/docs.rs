@@ -8,20 +8,29 @@ use stormglass::cache::scenario::load;
 
 mod generated;
 
-/// The manual and the README have at most so many words, so that a stranger can finish them.
-const MOST_WORDS: usize = 50_000;
+/// All Markdown pages of the repository together have at most so many words.
+const MOST_WORDS: usize = 102_000;
 const MOST_LINES_OF_README: usize = 125;
+
+/// The folders of the repository. Any other folder of a checkout holds output, such as the failure folders of a hunt.
+const FOLDERS: [&str; 10] =
+    [".ci", ".github", "benches", "docs", "examples", "patches", "scenarios", "snapshots", "src", "tests"];
+
+fn is_markdown(path: &Path) -> bool {
+    path.extension().is_some_and(|ending| ending == "md")
+}
 
 /// All pages, with their texts.
 fn pages() -> Vec<(String, String)> {
-    let mut paths = Vec::from_iter(["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md"].map(PathBuf::from));
-    let mut folders = Vec::from_iter(["benches", "docs", "examples", "scenarios", "src", "tests"].map(PathBuf::from));
+    let top_level = std::fs::read_dir(".").unwrap().map(|entry| PathBuf::from(entry.unwrap().file_name()));
+    let mut paths: Vec<PathBuf> = top_level.filter(|path| is_markdown(path)).collect();
+    let mut folders = Vec::from_iter(FOLDERS.map(PathBuf::from));
 
     while let Some(folder) = folders.pop() {
         for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() && !path.ends_with("target") {
                 folders.push(path);
-            } else if path.extension().is_some_and(|ending| ending == "md") {
+            } else if is_markdown(&path) {
                 paths.push(path);
             }
         }
@@ -43,6 +52,12 @@ fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
     text.split(&open).skip(1).filter_map(|rest| rest.split("```").next()).collect()
 }
 
+/// The targets of a page's links into the repository.
+fn local_links(text: &str) -> impl Iterator<Item = &str> {
+    let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+    links.filter(|link| !link.starts_with("http"))
+}
+
 fn read(path: &str) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|error| error.to_string())
 }
@@ -51,8 +66,7 @@ fn read(path: &str) -> Result<Vec<u8>, String> {
 fn links_lead_somewhere() {
     for (page, text) in pages() {
         let folder = Path::new(&page).parent().unwrap();
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| !link.starts_with("http")) {
+        for link in local_links(&text) {
             let (file, anchor) = link.split_once('#').map_or((link, None), |(file, anchor)| (file, Some(anchor)));
             assert!(folder.join(file).exists(), "{page} links to {link}, which is not there");
             if let Some(anchor) = anchor {
@@ -72,6 +86,28 @@ fn links_lead_somewhere() {
                 name.contains([' ', '*', '$']) || Path::new(name).exists(),
                 "{page} names {name}, which is not there"
             );
+        }
+    }
+}
+
+#[test]
+fn no_page_is_under_src() {
+    for (page, _) in pages() {
+        assert!(!page.starts_with("src/"), "move {page} to docs/, or to docs/internals/ if only contributors need it");
+    }
+}
+
+#[test]
+fn the_manual_links_to_nothing_under_src() {
+    let sources = std::fs::canonicalize("src").unwrap();
+
+    for (page, text) in pages().into_iter().filter(|(page, _)| page.starts_with("docs/")) {
+        let folder = Path::new(&page).parent().unwrap();
+        for link in local_links(&text) {
+            let file = link.split_once('#').map_or(link, |(file, _)| file);
+            // `links_lead_somewhere` reports a missing file.
+            let is_source = std::fs::canonicalize(folder.join(file)).is_ok_and(|target| target.starts_with(&sources));
+            assert!(!is_source, "{page} links to {link}; state the fact in docs/ instead");
         }
     }
 }
@@ -124,10 +160,12 @@ fn output_in_the_manual_is_what_the_program_prints() {
 }
 
 #[test]
-fn the_manual_and_the_readme_are_short() {
-    let manual = pages().into_iter().filter(|(page, _)| page.starts_with("docs/") || page == "README.md");
-    let words: usize = manual.map(|(_, text)| text.split_whitespace().count()).sum();
-    assert!(words <= MOST_WORDS, "{words} words; move the rules for contributors beside their code");
+fn the_pages_and_the_readme_are_short() {
+    let words: usize = pages().iter().map(|(_, text)| text.split_whitespace().count()).sum();
+    assert!(
+        words <= MOST_WORDS,
+        "the pages have {words} words, over {MOST_WORDS}; delete what is repeated or obsolete"
+    );
 
     let lines = include_str!("../../README.md").lines().count();
     assert!(lines <= MOST_LINES_OF_README, "README.md has {lines} lines");
