@@ -52,7 +52,8 @@
 //!
 //! A guest has its own statics, thread-locals and file descriptors, so no pointer may cross between it and the test. The entry points take a
 //! function, or a closure that captures nothing. Configure it with [`Guest::args`], [`Guest::env`] and [`Guest::file`]. [`call`] copies its
-//! input and output, and [`remember`] keeps a value for the test and for later guests.
+//! input and output, and [`remember`] keeps a value for the test and for later guests. Guests record their calls in a [`history()`],
+//! which the test checks.
 //!
 //! The deprecated entry points take any closure, and can cause undefined behaviour in safe code: a reference to a static, even one hidden in
 //! a value, means another copy on the other side. If you must share an atomic or a [`History`](lab::history::History), share nothing
@@ -67,6 +68,7 @@ mod linked;
 mod linked;
 
 mod closures;
+mod history;
 mod notes;
 
 use std::cell::Cell;
@@ -86,6 +88,7 @@ pub use stormglass_lab::{self as lab, FileSystemKind, Seeds, Sim, seeds};
 
 #[expect(deprecated, reason = "they stay for released tests")]
 pub use self::closures::{client, host, run, run_on};
+pub use self::history::history;
 pub use self::notes::{recall, remember};
 
 /// The arguments, environment and files of a guest. The free functions of this package use the defaults.

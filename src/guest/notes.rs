@@ -15,7 +15,7 @@ thread_local! {
 }
 
 /// Ends the test, also from within a guest.
-fn mistake(what: &str) -> ! {
+pub(crate) fn mistake(what: &str) -> ! {
     visit(&mut || note_void(FailureKind::Mistake));
     stormglass_lab::sim::mistake(what)
 }

@@ -17,18 +17,22 @@
 //! ```
 
 mod models;
+mod notes;
 mod search;
 #[cfg(feature = "sim")]
 pub(crate) mod shown;
 
 use std::fmt::{self, Debug, Write};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 pub use models::{Change, Map, Queue, Register, Turn, Value};
+#[doc(hidden)]
+pub use notes::{Notes, Remote};
 
-use crate::base::{HostId, SimTime, lock};
+use self::notes::Store;
+use crate::base::SimTime;
 use crate::markers::{self, Shown};
-use crate::rt::backend::{in_world, with_engine, world_now};
+use crate::rt::backend::in_world;
 
 /// What a service promises, as code without faults, clients or time.
 pub trait Model: Clone + Ord {
@@ -65,26 +69,19 @@ pub struct Operation<C, A> {
 
 /// The calls of all clients. Clones are one history: give each client its own.
 #[derive(Debug)]
-pub struct History<C, A>(Arc<Mutex<Notes<C, A>>>);
+pub struct History<C, A>(Store<C, A>);
 
-#[derive(Debug)]
-struct Notes<C, A> {
-    operations: Vec<Operation<C, A>>,
-    /// For each operation: the caller's host, and when the answer came.
-    places: Vec<(Option<HostId>, SimTime)>,
-    moments: u64,
-}
-
-impl<C, A> Notes<C, A> {
-    fn moment(&mut self) -> u64 {
-        self.moments += 1;
-        self.moments
+impl<C, A> History<C, A> {
+    /// A history whose operations are kept outside of the calling process.
+    #[doc(hidden)]
+    pub fn remote(remote: Remote<C, A>) -> Self {
+        Self(Store::Remote(Arc::new(remote)))
     }
 }
 
 impl<C, A> Default for History<C, A> {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(Notes { operations: Vec::new(), places: Vec::new(), moments: 0 })))
+        Self(Store::Local(Arc::default()))
     }
 }
 
@@ -104,13 +101,7 @@ pub struct Open<C, A> {
 impl<C, A> Open<C, A> {
     /// The answer came.
     pub fn returned(self, answer: A) {
-        in_world(|| {
-            let mut notes = lock(&self.history.0);
-            let moment = notes.moment();
-            notes.places[self.index].1 = world_now();
-            let operation = &mut notes.operations[self.index];
-            (operation.answer, operation.returned) = (Some(answer), moment);
-        });
+        self.history.0.returned(self.index, answer);
     }
 }
 
@@ -118,25 +109,12 @@ impl<C: Clone, A: Clone> History<C, A> {
     /// Notes that `client` makes a call, right before it does.
     #[must_use = "record the answer, or keep this until the caller gives up"]
     pub fn call(&self, client: u64, call: C) -> Open<C, A> {
-        in_world(|| {
-            let mut notes = lock(&self.0);
-            let called = notes.moment();
-            notes.operations.push(Operation {
-                client,
-                call,
-                answer: None,
-                called,
-                returned: u64::MAX,
-                at: world_now(),
-            });
-            notes.places.push((with_engine(|engine| engine.host()).flatten(), SimTime::NEVER));
-            Open { history: self.clone(), index: notes.operations.len() - 1 }
-        })
+        Open { history: self.clone(), index: self.0.call(client, call) }
     }
 
     /// All calls so far, in the order in which they were made.
     pub fn operations(&self) -> Vec<Operation<C, A>> {
-        in_world(|| lock(&self.0).operations.clone())
+        self.0.read(|notes| notes.operations.clone())
     }
 
     /// Looks for an order of the calls that `model` explains.
@@ -145,33 +123,8 @@ impl<C: Clone, A: Clone> History<C, A> {
     /// There is none: the calls of one key that contradict each other. Or the search was given up.
     pub fn check<M: Model<Call = C, Answer = A>>(&self, model: &M) -> Result<(), NoOrder<C, A>> {
         let result = search::check(&self.operations(), model);
-        in_world(|| self.report(result.as_ref().err(), debug_of::<M>));
+        self.0.read(|notes| in_world(|| report(notes, result.as_ref().err(), debug_of::<M>)));
         result
-    }
-
-    /// Gives the simulation's report the operations, and those that contradict each other.
-    fn report(&self, wrong: Option<&NoOrder<C, A>>, debug: Words<C, A>) {
-        let own = lock(&self.0);
-        let all = || own.operations.iter().zip(&own.places);
-        let stuck = |operation: &Operation<C, A>| {
-            wrong.is_some_and(|wrong| wrong.stuck.iter().any(|one| one.called == operation.called))
-        };
-        let last = wrong.and_then(|wrong| wrong.order.last()).map(|operation| operation.called);
-        markers::with(|notes| {
-            notes.contradiction =
-                all().filter(|(operation, _)| stuck(operation)).map(|(_, (_, answered))| *answered).min();
-            let Some(shown) = &mut notes.operations else { return };
-            shown.extend(all().map(|(operation, (host, answered))| {
-                let (call, answer) = debug(operation);
-                Shown {
-                    host: *host,
-                    client: operation.client,
-                    call: (operation.at, call),
-                    answer: answer.map(|answer| (*answered, answer)),
-                    evidence: stuck(operation) || last == Some(operation.called),
-                }
-            }));
-        });
     }
 
     /// As Jepsen writes histories, a line for each call and each answer, for Knossos, Elle, Porcupine and others. `words` gives
@@ -192,6 +145,29 @@ impl<C: Clone, A: Clone> History<C, A> {
         }
         text
     }
+}
+
+/// Gives the simulation's report the operations, and those that contradict each other.
+fn report<C, A>(own: &Notes<C, A>, wrong: Option<&NoOrder<C, A>>, debug: Words<C, A>) {
+    let all = || own.operations.iter().zip(&own.places);
+    let stuck = |operation: &Operation<C, A>| {
+        wrong.is_some_and(|wrong| wrong.stuck.iter().any(|one| one.called == operation.called))
+    };
+    let last = wrong.and_then(|wrong| wrong.order.last()).map(|operation| operation.called);
+    markers::with(|notes| {
+        notes.contradiction = all().filter(|(operation, _)| stuck(operation)).map(|(_, (_, answered))| *answered).min();
+        let Some(shown) = &mut notes.operations else { return };
+        shown.extend(all().map(|(operation, (host, answered))| {
+            let (call, answer) = debug(operation);
+            Shown {
+                host: *host,
+                client: operation.client,
+                call: (operation.at, call),
+                answer: answer.map(|answer| (*answered, answer)),
+                evidence: stuck(operation) || last == Some(operation.called),
+            }
+        }));
+    });
 }
 
 /// The call of an operation and its answer, as the report shows them.

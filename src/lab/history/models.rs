@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 
+use serde::{Deserialize, Serialize};
+
 use super::Model;
 
 /// A call on a [`Register`]; its answer is the value, after a write the one that was written.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value<T> {
     /// Gives the value.
     Read,
@@ -31,7 +33,7 @@ impl<T: Clone + Debug + Ord> Model for Register<T> {
 }
 
 /// A call on a [`Map`]; its answer is the value that the key had before.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change<K, V> {
     /// Changes nothing.
     Get(K),
@@ -71,7 +73,7 @@ impl<K: Clone + Debug + Ord, V: Clone + Debug + Ord> Model for Map<K, V> {
 }
 
 /// A call on a [`Queue`]; a push gives nothing.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Turn<T> {
     /// Adds at the end.
     Push(T),

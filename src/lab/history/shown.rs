@@ -3,19 +3,21 @@
 use std::fmt::Debug;
 
 pub use super::search::linearize;
-use super::{History, NoOrder};
-use crate::base::lock;
+use super::{History, NoOrder, Notes};
 use crate::markers;
 
 /// Shows the operations, with those that have no order as the proof of a violation.
 pub fn show_history<C: Clone + Debug, A: Clone + Debug>(history: &History<C, A>, wrong: Option<&NoOrder<C, A>>) {
-    history.report(wrong, super::debug);
+    history.0.read(|own| super::report(own, wrong, super::debug));
 }
 
 /// Marks the operations with these indexes as the proof of a violation. The report opens at the first one's answer.
 /// Call it right after [`show_history`].
 pub fn mark_evidence<C, A>(history: &History<C, A>, indexes: &[usize]) {
-    let own = lock(&history.0);
+    history.0.read(|own| mark(own, indexes));
+}
+
+fn mark<C, A>(own: &Notes<C, A>, indexes: &[usize]) {
     let answered = indexes.iter().find(|index| own.operations[**index].answer.is_some());
     let with_answers = indexes.iter().filter(|index| own.operations[**index].answer.is_some());
     let last_answer = with_answers.map(|index| own.places[*index].1).max();

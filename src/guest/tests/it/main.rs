@@ -16,6 +16,7 @@
 mod channels;
 mod executables;
 mod faults;
+mod histories;
 mod locks;
 mod loud;
 mod processes;

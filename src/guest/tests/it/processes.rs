@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use stormglass_guest::lab::history::{Change, History, Map};
 use stormglass_guest::{self as guest, Exit, Guest, seeds};
 
 use crate::{MS, SEC};
@@ -133,23 +132,6 @@ fn addresses_counters_and_entropy_follow_from_the_seed() {
         };
         let (first, second) = (guest::run(sim, draw), guest::run(sim, draw));
         assert!(first.0 != second.0 && first.1.abs_diff(second.1) < 1_000_000, "{first:?} {second:?}");
-    });
-}
-
-#[test]
-fn guests_record_a_history_with_its_times() {
-    seeds(0..2).run(|sim| {
-        let history = History::default();
-        for client in 1..=2 {
-            let history = history.clone();
-            guest::client(sim, &format!("client-{client}"), move || {
-                std::thread::sleep(client * SEC);
-                history.call(client.into(), Change::Put("x", client)).returned((client == 2).then_some(1));
-            });
-        }
-        sim.run_for(3 * SEC);
-        assert_eq!(history.operations().iter().map(|call| call.at.elapsed().as_secs()).collect::<Vec<_>>(), [1, 2]);
-        history.check(&Map::default())
     });
 }
 
