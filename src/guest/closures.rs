@@ -12,7 +12,7 @@ impl Guest {
         let guest = Self { isolated: size_of_val(&main) == 0, ..self.clone() };
         // Never dropped: its destructor would run in whichever process ends last.
         let (kernel, main) = (crate::kernel(sim), &*Box::leak(Box::new(main)));
-        sim.host(name, move || crate::succeeds(guest.start(kernel.clone(), main)));
+        sim.host(name, move || crate::succeeds(guest.start_on(kernel.clone(), main)));
     }
 
     /// As [`Self::background`], with a closure.
@@ -28,7 +28,7 @@ impl Guest {
         T: Termination + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        self.start(crate::kernel(sim), main)
+        self.start_on(crate::kernel(sim), main)
     }
 
     /// `main` as a future for [`Sim::start_client`] and its like. It gives what `main` returned, or how the process ended before that.

@@ -204,13 +204,14 @@ impl Guest {
     /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
     /// than 0, fails the test unless the host [may crash](Sim::may_crash).
     pub fn server<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
-        let (kernel, guest) = (kernel(sim), self.clone().isolated());
-        sim.host(name, move || succeeds(guest.start(kernel.clone(), main)));
+        let kernel = kernel(sim);
+        let guest = self.clone().isolated();
+        sim.host(name, move || succeeds(guest.start_on(kernel.clone(), main)));
     }
 
     /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
     pub fn background<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
-        sim.client(name, succeeds(self.clone().isolated().start(kernel(sim), main)));
+        sim.client(name, succeeds(self.clone().isolated().start(sim, main)));
     }
 
     /// Runs `function` as a process on the host `name`, beside its program, and returns its output.
@@ -234,7 +235,13 @@ impl Guest {
         self.call_on(sim, "test", function, input)
     }
 
-    fn start<T: Termination, F>(&self, kernel: Rc<Kernel>, main: F) -> impl Future<Output = Exit> + use<T, F>
+    /// For pods: `main` as a process of the host that polls this future, which gives how the process ended.
+    #[doc(hidden)]
+    pub fn start<T: Termination + 'static>(&self, sim: &Sim, main: fn() -> T) -> impl Future<Output = Exit> + use<T> {
+        self.start_on(kernel(sim), main)
+    }
+
+    fn start_on<T: Termination, F>(&self, kernel: Rc<Kernel>, main: F) -> impl Future<Output = Exit> + use<T, F>
     where
         F: FnOnce() -> T + 'static,
     {

@@ -1,31 +1,33 @@
 //! The findings of README.md. Each test passes if a seed fails; `--nocapture` shows that seed.
-#![expect(deprecated, reason = "they pass only functions to their guests")]
 
 use std::fs::File;
+use std::mem::forget;
 use std::time::Duration;
 
 use stormglass_guest::{self as guest, FileSystemKind, Sim, seeds};
 
 const SEC: Duration = Duration::from_secs(1);
 
+/// Keeps a store open for good.
+fn hold<S>(_store: S) {
+    std::thread::park();
+}
+
 /// Kills a store in its first two milliseconds. Its second start must open it.
-fn kill_during_creation<S>(sim: &Sim, open: impl Fn() -> S + Send + Sync + 'static) {
-    guest::host(sim, "db", move || {
-        let _store = open();
-        std::thread::park();
-    });
+fn kill_during_creation(sim: &Sim, open: fn()) {
+    guest::server(sim, "db", open);
     sim.run_for(sim.chance("when").duration(Duration::ZERO, SEC / 500));
     sim.kill("db").end();
     sim.run_for(SEC);
 }
 
-/// Ends without a clean shutdown, loses power, and reads.
-fn across_a_power_loss<S: 'static>(sim: &Sim, write: fn() -> S, read: fn() -> S) {
+/// Writes, loses power, and reads. Both functions forget their store, so that it has no clean shutdown.
+fn across_a_power_loss(sim: &Sim, write: fn(()), read: fn(())) {
     sim.filesystem(FileSystemKind::Ext4);
-    guest::host(sim, "db", std::thread::park);
-    guest::run_on(sim, "db", move || std::mem::forget(write()));
+    guest::server(sim, "db", std::thread::park);
+    guest::call_on(sim, "db", write, ());
     sim.power_loss("db").end();
-    guest::run_on(sim, "db", move || std::mem::forget(read()));
+    guest::call_on(sim, "db", read, ());
 }
 
 /// The caller's part: the names of new files are durable.
@@ -39,42 +41,42 @@ fn fjall() -> fjall::Database {
 
 #[test]
 fn fjall_does_not_open_after_a_kill_during_creation() {
-    seeds(0..50).catch(|sim| kill_during_creation(sim, fjall));
+    seeds(0..50).catch(|sim| kill_during_creation(sim, || hold(fjall())));
 }
 
 #[test]
 fn redb_does_not_open_after_a_kill_during_creation() {
-    seeds(0..50).catch(|sim| kill_during_creation(sim, || redb::Database::create("/db").unwrap()));
+    seeds(0..50).catch(|sim| kill_during_creation(sim, || hold(redb::Database::create("/db").unwrap())));
 }
 
 #[test]
 fn fjall_does_not_open_with_a_torn_journal() {
-    fn write() -> fjall::Database {
+    fn write((): ()) {
         let db = fjall();
         let items = db.keyspace("items", Default::default).unwrap();
         items.insert("old", "persisted").unwrap();
         db.persist(fjall::PersistMode::SyncAll).unwrap();
         sync(&["/"]);
         items.insert("new", (0..3000u32).map(|at| (at % 251) as u8).collect::<Vec<u8>>()).unwrap();
-        std::mem::forget(items);
-        db
+        forget(items);
+        forget(db);
     }
-    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, fjall));
+    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, |()| forget(fjall())));
 }
 
 #[test]
 fn sled_loses_a_flushed_write() {
-    fn write() -> sled::Db {
+    fn write((): ()) {
         let db = sled::open("/db").unwrap();
         sync(&["/db/conf", "/db/db", "/db", "/"]);
         db.insert("key", "value").unwrap();
         db.flush().unwrap();
-        db
+        forget(db);
     }
-    fn read() -> sled::Db {
+    fn read((): ()) {
         let db = sled::open("/db").unwrap();
         assert!(db.contains_key("key").unwrap(), "the write is lost");
-        db
+        forget(db);
     }
     seeds(0..50).catch(|sim| across_a_power_loss(sim, write, read));
 }
@@ -89,7 +91,7 @@ fn jammdb_loses_an_earlier_commit() {
     }
     seeds(0..100).catch(|sim| {
         sim.filesystem(FileSystemKind::Ext4);
-        guest::host(sim, "db", || {
+        guest::server(sim, "db", || {
             if !std::fs::exists("/db").unwrap() {
                 let start = std::time::Instant::now();
                 put("first");
@@ -101,9 +103,9 @@ fn jammdb_loses_an_earlier_commit() {
         // Within the second commit.
         sim.run_for(SEC + SEC / 5000);
         sim.power_loss("db").end();
-        guest::run_on(sim, "db", || {
+        guest::call_on(sim, "db", |()| {
             let db = jammdb::DB::open("/db").unwrap();
             assert!(db.tx(false).unwrap().get_bucket("items").unwrap().get("first").is_some(), "the commit is lost");
-        });
+        }, ());
     });
 }

@@ -26,7 +26,7 @@ fn pause() -> Option<i32> {
 #[test]
 fn a_probe_gets_the_error_of_a_linux_without_the_feature() {
     seeds(0..1).run(|sim| {
-        let errors = guest::run(sim, || [errno_of(libc::SYS_io_uring_setup), mount_tmpfs()]);
+        let errors = guest::call(sim, |()| [errno_of(libc::SYS_io_uring_setup), mount_tmpfs()], ());
         assert_eq!(errors, [Some(libc::ENOSYS), Some(libc::EPERM)]);
     });
 }
@@ -34,7 +34,7 @@ fn a_probe_gets_the_error_of_a_linux_without_the_feature() {
 #[test]
 fn an_unsupported_call_fails_even_a_host_that_may_crash() {
     fails_with(&["`app` called `pause`, which is not simulated", "allow_unsupported(\"pause\")"], |sim| {
-        guest::host(sim, "app", || assert!(pause().is_some()));
+        guest::server(sim, "app", || assert!(pause().is_some()));
         sim.may_crash("app");
         sim.run_for(SEC);
     });
@@ -42,39 +42,50 @@ fn an_unsupported_call_fails_even_a_host_that_may_crash() {
 
 #[test]
 fn an_allowed_call_gives_enosys() {
-    seeds(0..1).run(|sim| assert_eq!(Guest::new().allow_unsupported("pause").run(sim, pause), Some(libc::ENOSYS)));
+    seeds(0..1)
+        .run(|sim| assert_eq!(Guest::new().allow_unsupported("pause").call(sim, |()| pause(), ()), Some(libc::ENOSYS)));
 }
 
 #[test]
 fn a_child_process_is_refused() {
-    fails_with(&["a child process"], |sim| _ = guest::run(sim, || std::process::Command::new("true").status().is_ok()));
+    fails_with(&["a child process"], |sim| {
+        _ = guest::call(sim, |()| std::process::Command::new("true").status().is_ok(), ())
+    });
 }
 
 #[test]
 fn a_panic_in_a_task_that_nobody_joins_fails_the_test() {
     fails_with(&["`test` panicked", "unheard", "loud.rs"], |sim| {
-        guest::run(sim, || {
-            let runtime = tokio::runtime::Runtime::new().unwrap();
-            runtime.spawn(async { panic!("unheard") });
-            std::thread::sleep(SEC);
-        });
+        guest::call(
+            sim,
+            |()| {
+                let runtime = tokio::runtime::Runtime::new().unwrap();
+                runtime.spawn(async { panic!("unheard") });
+                std::thread::sleep(SEC);
+            },
+            (),
+        );
     });
 }
 
 #[test]
 fn a_panic_hook_of_the_program_hides_nothing() {
     fails_with(&["`test` panicked", "its own panic hook"], |sim| {
-        guest::run(sim, || {
-            std::panic::set_hook(Box::new(|_| {}));
-            let _ = std::thread::spawn(|| panic!("unheard")).join();
-        });
+        guest::call(
+            sim,
+            |()| {
+                std::panic::set_hook(Box::new(|_| {}));
+                let _ = std::thread::spawn(|| panic!("unheard")).join();
+            },
+            (),
+        );
     });
 }
 
 #[test]
 fn an_exit_code_fails_the_test() {
     fails_with(&["`app` ended", "exit status 7"], |sim| {
-        guest::host(sim, "app", || ExitCode::from(7));
+        guest::server(sim, "app", || ExitCode::from(7));
         sim.run_for(SEC);
     });
 }
@@ -82,7 +93,7 @@ fn an_exit_code_fails_the_test() {
 #[test]
 fn a_host_that_may_crash_comes_back() {
     seeds(0..2).run(|sim| {
-        guest::host(sim, "app", || {
+        guest::server(sim, "app", || {
             println!("up");
             assert!(guest_has_run_before(), "the first start");
         });
@@ -99,7 +110,7 @@ fn guest_has_run_before() -> bool {
 #[test]
 fn a_guest_that_may_crash_may_miss_its_runtime() {
     seeds(0..1).run(|sim| {
-        guest::host(sim, "app", || drop(tokio::time::sleep(SEC)));
+        guest::server(sim, "app", || drop(tokio::time::sleep(SEC)));
         sim.may_crash("app");
         sim.run_for(SEC);
     });
@@ -107,12 +118,15 @@ fn a_guest_that_may_crash_may_miss_its_runtime() {
 
 #[test]
 fn a_deadlock_names_what_the_threads_wait_for() {
-    fails_with(&["deadlock", "waits for a lock or another thread"], |sim| guest::run(sim, std::thread::park));
+    fails_with(&["deadlock", "waits for a lock or another thread"], |sim| {
+        guest::call(sim, |()| std::thread::park(), ())
+    });
 }
 
 #[test]
 fn a_simulation_that_shares_its_process_is_refused() {
     let sim = Sim::new(EngineKind::Glass, Plan::default()).unwrap();
-    let refusal = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| guest::run(&sim, || ()))).unwrap_err();
+    let refusal =
+        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| guest::call(&sim, |()| (), ()))).unwrap_err();
     assert!(refusal.downcast::<String>().unwrap().contains("only in a simulation from `seeds(..)`"));
 }

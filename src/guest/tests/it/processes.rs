@@ -4,8 +4,8 @@
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use stormglass_guest::{self as guest, Exit, Guest, seeds};
@@ -21,15 +21,21 @@ fn a_process_has_its_arguments_environment_and_files() {
             .file("/etc/app/x.toml", "x = 1")
             .current_dir("/etc/app")
             .cpus(3);
-        let seen = guest.run_on(sim, "web", || {
-            // SAFETY: the process has one thread.
-            unsafe { std::env::set_var("LATER", "1") };
-            let variables: Vec<String> = std::env::vars().map(|(name, value)| format!("{name}={value}")).collect();
-            let (args, cpus) = (std::env::args().collect::<Vec<_>>(), std::thread::available_parallelism().unwrap());
-            format!("{args:?} {variables:?} {} {cpus}", std::fs::read_to_string("x.toml").unwrap())
-        });
+        let seen = guest.call_on(
+            sim,
+            "web",
+            |()| {
+                // SAFETY: the process has one thread.
+                unsafe { std::env::set_var("LATER", "1") };
+                let variables: Vec<String> = std::env::vars().map(|(name, value)| format!("{name}={value}")).collect();
+                let (args, cpus) =
+                    (std::env::args().collect::<Vec<_>>(), std::thread::available_parallelism().unwrap());
+                format!("{args:?} {variables:?} {} {cpus}", std::fs::read_to_string("x.toml").unwrap())
+            },
+            (),
+        );
         assert_eq!(seen, r#"["web", "--port", "7 0"] ["HOME=/root", "HOSTNAME=web", "MODE=a=b", "LATER=1"] x = 1 3"#);
-        assert!(std::env::var("LATER").is_err() && guest::run(sim, || std::env::var("LATER").is_err()));
+        assert!(std::env::var("LATER").is_err() && guest::call(sim, |()| std::env::var("LATER").is_err(), ()));
     });
 }
 
@@ -44,7 +50,7 @@ fn each_start_has_fresh_statics_and_runs_the_constructors() {
     static CONSTRUCTOR: extern "C" fn() = construct;
     seeds(0..2).run(|sim| {
         COUNT.fetch_add(100, SeqCst);
-        guest::host(sim, "db", || {
+        guest::server(sim, "db", || {
             print!("{} ", COUNT.fetch_add(1, SeqCst));
             eprintln!("started");
             println!();
@@ -63,18 +69,18 @@ fn exit_codes_and_signals_reach_the_test() {
         if depth == u64::MAX { 0 } else { std::hint::black_box(recurse(depth + 1)) + 1 }
     }
     seeds(0..1).run(|sim| {
-        let cases: [(fn() -> u64, Exit); 6] = [
+        let cases: [(fn(), Exit); 6] = [
             (|| std::process::exit(3), Exit::Code(3)),
             (|| std::process::abort(), Exit::Signal(libc::SIGABRT)),
             (|| std::process::abort(), Exit::Signal(libc::SIGABRT)),
             // SAFETY: takes only a number.
-            (|| unsafe { libc::raise(libc::SIGTERM) as u64 }, Exit::Signal(libc::SIGTERM)),
+            (|| _ = unsafe { libc::raise(libc::SIGTERM) }, Exit::Signal(libc::SIGTERM)),
             // SAFETY: none: it is to fault.
-            (|| unsafe { std::ptr::without_provenance::<u64>(8).read_volatile() }, Exit::Signal(libc::SIGSEGV)),
-            (|| recurse(0), Exit::Signal(libc::SIGSEGV)),
+            (|| _ = unsafe { std::ptr::without_provenance::<u64>(8).read_volatile() }, Exit::Signal(libc::SIGSEGV)),
+            (|| _ = std::hint::black_box(recurse(0)), Exit::Signal(libc::SIGSEGV)),
         ];
         for (main, exit) in cases {
-            assert_eq!(sim.run(Guest::new().program(sim, main)), Err(exit));
+            assert_eq!(sim.run(Guest::new().start(sim, main)), exit);
         }
     });
 }
@@ -82,17 +88,21 @@ fn exit_codes_and_signals_reach_the_test() {
 #[test]
 fn a_race_without_a_system_call_is_found() {
     seeds(0..100).shrink_for(Duration::ZERO).catch(|sim| {
-        let names = guest::run(sim, || {
-            let names = Mutex::new(Vec::new());
-            let add_once = || {
-                if names.lock().unwrap().is_empty() {
-                    let name = String::from("first");
-                    names.lock().unwrap().push(name);
-                }
-            };
-            std::thread::scope(|scope| [(); 3].map(|()| drop(scope.spawn(add_once))));
-            names.into_inner().unwrap()
-        });
+        let names = guest::call(
+            sim,
+            |()| {
+                let names = Mutex::new(Vec::new());
+                let add_once = || {
+                    if names.lock().unwrap().is_empty() {
+                        let name = String::from("first");
+                        names.lock().unwrap().push(name);
+                    }
+                };
+                std::thread::scope(|scope| [(); 3].map(|()| drop(scope.spawn(add_once))));
+                names.into_inner().unwrap()
+            },
+            (),
+        );
         assert_eq!(names.len(), 1);
     });
 }
@@ -100,13 +110,17 @@ fn a_race_without_a_system_call_is_found() {
 #[test]
 fn a_loop_that_polls_a_file_lets_other_threads_run() {
     seeds(0..2).run(|sim| {
-        guest::run(sim, || {
-            std::thread::spawn(|| {
-                std::thread::sleep(MS);
-                std::fs::write("/ready", "")
-            });
-            while !std::path::Path::new("/ready").exists() {}
-        });
+        guest::call(
+            sim,
+            |()| {
+                std::thread::spawn(|| {
+                    std::thread::sleep(MS);
+                    std::fs::write("/ready", "")
+                });
+                while !std::path::Path::new("/ready").exists() {}
+            },
+            (),
+        );
     });
 }
 
@@ -114,8 +128,8 @@ fn a_loop_that_polls_a_file_lets_other_threads_run() {
 fn exit_flushes_the_streams_of_c() {
     seeds(0..1).run(|sim| {
         // SAFETY: C strings, and a stream that was just opened.
-        guest::run(sim, || unsafe { libc::fputs(c"kept".as_ptr(), libc::fopen(c"/f".as_ptr(), c"w".as_ptr())) });
-        assert_eq!(guest::run(sim, || std::fs::read_to_string("/f").unwrap()), "kept");
+        guest::call(sim, |()| unsafe { libc::fputs(c"kept".as_ptr(), libc::fopen(c"/f".as_ptr(), c"w".as_ptr())) }, ());
+        assert_eq!(guest::call(sim, |()| std::fs::read_to_string("/f").unwrap(), ()), "kept");
     });
 }
 
@@ -123,14 +137,14 @@ fn exit_flushes_the_streams_of_c() {
 #[test]
 fn addresses_counters_and_entropy_follow_from_the_seed() {
     seeds(0..1).run(|sim| {
-        let draw = || {
+        let draw = |()| {
             // SAFETY: no precondition.
             let (counter, local) = (unsafe { std::arch::x86_64::_rdtsc() }, 0);
             let (order, heap) = ((0..9).collect::<HashSet<u8>>(), Box::new(0));
             println!("{counter} {:p} {heap:p} {:p} {order:?} {:?}", &local, &MS, Instant::now());
             (RandomState::new().hash_one(0), counter)
         };
-        let (first, second) = (guest::run(sim, draw), guest::run(sim, draw));
+        let (first, second) = (guest::call(sim, draw, ()), guest::call(sim, draw, ()));
         assert!(first.0 != second.0 && first.1.abs_diff(second.1) < 1_000_000, "{first:?} {second:?}");
     });
 }
@@ -142,12 +156,10 @@ fn resident() -> u32 {
 }
 
 #[test]
-fn large_blocks_of_a_killed_process_go_unless_the_test_may_share_them() {
+fn large_blocks_of_a_killed_process_go_and_what_it_has_remembered_stays() {
     seeds(0..1).run(|sim| {
-        let shared = Arc::new(std::sync::Mutex::new(Vec::new()));
-        let kept = shared.clone();
-        guest::host(sim, "sharing", move || {
-            kept.lock().unwrap().push(vec![7u8; 1 << 20]);
+        guest::server(sim, "sharing", || {
+            guest::remember("large", &"7".repeat(1 << 20));
             std::thread::park();
         });
         guest::server(sim, "db", || drop((std::hint::black_box(vec![1u8; 8 << 20]), std::thread::park())));
@@ -160,21 +172,22 @@ fn large_blocks_of_a_killed_process_go_unless_the_test_may_share_them() {
         sim.run_for(SEC);
         let grown = resident() - before;
         assert!(grown < 40 << 10, "{grown} KiB");
-        assert!(shared.lock().unwrap()[0].iter().all(|byte| *byte == 7));
+        assert!(guest::recall("large") == Some("7".repeat(1 << 20)));
     });
 }
 
 /// More restarts than glibc has keys of thread-local storage. `STORMGLASS_WIDE` asks for 10,000.
 #[cfg_attr(feature = "all-tests", test)]
 fn restarts_take_at_most_200_kb_each() {
+    fn starts() -> u32 {
+        guest::recall("starts").unwrap_or(0)
+    }
     seeds(1..2).run(|sim| {
-        let (restarts, starts) =
-            (if std::env::var("STORMGLASS_WIDE").is_ok() { 10_000 } else { 1100 }, Arc::new(AtomicU32::new(0)));
-        let count = starts.clone();
-        guest::host(sim, "web", move || {
+        let restarts = if std::env::var("STORMGLASS_WIDE").is_ok() { 10_000 } else { 1100 };
+        guest::server(sim, "web", || {
             tokio::runtime::Runtime::new().unwrap().block_on(async {
                 let listener = tokio::net::TcpListener::bind("0.0.0.0:80").await.unwrap();
-                count.fetch_add(1, SeqCst);
+                guest::remember("starts", &(starts() + 1));
                 listener.accept().await.map(drop)
             })
         });
@@ -185,6 +198,6 @@ fn restarts_take_at_most_200_kb_each() {
         }
         let each = (resident() - before) / restarts;
         eprintln!("{each} KB for each restart");
-        assert!(starts.load(SeqCst) == restarts && each < 200, "{starts:?} starts of {each} KB");
+        assert!(starts() == restarts && each < 200, "{} starts of {each} KB", starts());
     });
 }

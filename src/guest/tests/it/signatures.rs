@@ -36,11 +36,13 @@ fn told_apart(bugs: &[(&str, Bug)]) {
 fn panics_differ_by_location() {
     let unwrap = "called-on-a-value-signatures-rs-";
     told_apart(&[
-        (unwrap, |sim, host| guest::run_on(sim, host, || black_box(None).unwrap())),
-        (unwrap, |sim, host| guest::run_on(sim, host, || black_box(None).unwrap())),
+        (unwrap, |sim, host| guest::call_on(sim, host, |()| black_box(None).unwrap(), ())),
+        (unwrap, |sim, host| guest::call_on(sim, host, |()| black_box(None).unwrap(), ())),
         (unwrap, |sim, host| sim.run_on(host, async { black_box(None).unwrap() })),
         (unwrap, |_, _| black_box(None).unwrap()),
-        ("is-behind-signatures-rs-", |sim, host| guest::run_on(sim, host, move || panic!("{host} is behind"))),
+        ("is-behind-signatures-rs-", |sim, host| {
+            guest::call_on(sim, host, |host: String| panic!("{host} is behind"), host.into())
+        }),
     ]);
 }
 
@@ -57,9 +59,11 @@ fn a_tolerated_panic_is_no_part_of_a_signature() {
 #[test]
 fn checks_and_exits_differ_by_their_error() {
     told_apart(&[
-        ("exit-status-1-log-is-torn", |sim, host| guest::client(sim, host, || Err::<(), _>("log is torn"))),
-        ("exit-status-1-os-code-kind-notfound", |sim, host| guest::client(sim, host, || std::fs::remove_file("/x"))),
-        ("exit-status-7", |sim, host| guest::run_on(sim, host, || std::process::exit(7))),
+        ("exit-status-1-log-is-torn", |sim, host| guest::background(sim, host, || Err::<(), _>("log is torn"))),
+        ("exit-status-1-os-code-kind-notfound", |sim, host| {
+            guest::background(sim, host, || std::fs::remove_file("/x"))
+        }),
+        ("exit-status-7", |sim, host| guest::call_on(sim, host, |()| std::process::exit(7), ())),
         ("assertion-failed-stale-signatures-rs-", |_, _| guest::lab::always!(black_box(false), "stale")),
         ("the-last", |sim, host| sim.client(host, async { Err::<(), _>("the last scan of the table has a gap") })),
         ("the-last", |sim, host| sim.client(host, async { Err::<(), _>("the last scan of the table has a cycle") })),
@@ -77,16 +81,16 @@ fn hangs_differ_by_what_is_stuck() {
         }
     }
     told_apart(&[
-        ("deadlock-on-a-lock", |sim, host| guest::run_on(sim, host, std::thread::park)),
-        ("deadlock-on-", |sim, host| guest::run_on(sim, host, accept)),
+        ("deadlock-on-a-lock", |sim, host| guest::call_on(sim, host, |()| std::thread::park(), ())),
+        ("deadlock-on-", |sim, host| guest::call_on(sim, host, |()| accept(), ())),
         ("deadlock-on-", |sim, host| {
-            guest::host(sim, host, std::thread::park);
-            guest::run(sim, accept);
+            guest::server(sim, host, std::thread::park);
+            guest::call(sim, |()| accept(), ());
         }),
         ("timeout", |sim, host| sim.run_on(host, tick())),
         ("timeout-on-a-lock", |sim, host| {
             sim.host("clock", tick);
-            guest::run_on(sim, host, std::thread::park);
+            guest::call_on(sim, host, |()| std::thread::park(), ());
         }),
     ]);
 }

@@ -20,21 +20,26 @@ fn a_spin_lock_lets_its_holder_run() {
         println!("{:?}", Instant::now());
         LOCKED.store(false, SeqCst);
     }
-    seeds(0..2).run(|sim| guest::run(sim, || std::thread::scope(|scope| drop([(); 3].map(|()| scope.spawn(hold))))));
+    seeds(0..2)
+        .run(|sim| guest::call(sim, |()| std::thread::scope(|scope| drop([(); 3].map(|()| scope.spawn(hold)))), ()));
 }
 
 #[test]
 fn a_task_that_only_yields_lets_time_pass() {
     seeds(0..2).run(|sim| {
-        guest::run(sim, || {
-            tokio::runtime::Runtime::new().unwrap().block_on(async {
-                let task = tokio::spawn(tokio::time::sleep(SEC / 100));
-                while !task.is_finished() {
-                    tokio::task::yield_now().await;
-                }
-                println!("{:?}", Instant::now());
-            });
-        });
+        guest::call(
+            sim,
+            |()| {
+                tokio::runtime::Runtime::new().unwrap().block_on(async {
+                    let task = tokio::spawn(tokio::time::sleep(SEC / 100));
+                    while !task.is_finished() {
+                        tokio::task::yield_now().await;
+                    }
+                    println!("{:?}", Instant::now());
+                });
+            },
+            (),
+        );
     });
 }
 
@@ -46,7 +51,7 @@ fn a_loop_that_nobody_ends_fails_with_its_backtrace() {
             spin_loop();
         }
     }
-    fails_with(&["in a spin loop for 90 s", "spins_for_good"], |sim| guest::run(sim, spins_for_good));
+    fails_with(&["in a spin loop for 90 s", "spins_for_good"], |sim| guest::call(sim, |()| spins_for_good(), ()));
 }
 
 /// Its count would depend on the machine's speed. Nothing but memory shows that it counts.
@@ -61,14 +66,18 @@ fn a_loop_that_counts_without_a_hint_outlasts_no_long_sleep() {
         };
     }
     fails_with(&["without a system call", "counts"], |sim| {
-        Guest::new().spin_limit(SEC).run(sim, || {
-            let (count, stop) = black_box((Box::new(AtomicU64::new(0)), AtomicBool::new(false)));
-            std::thread::scope(|scope| {
-                scope.spawn(|| counts(&count, &stop));
-                std::thread::sleep(SEC);
-                stop.store(true, SeqCst);
-            });
-        });
+        Guest::new().spin_limit(SEC).call(
+            sim,
+            |()| {
+                let (count, stop) = black_box((Box::new(AtomicU64::new(0)), AtomicBool::new(false)));
+                std::thread::scope(|scope| {
+                    scope.spawn(|| counts(&count, &stop));
+                    std::thread::sleep(SEC);
+                    stop.store(true, SeqCst);
+                });
+            },
+            (),
+        );
     });
 }
 

@@ -48,12 +48,12 @@ fn a_server_outlasts_a_storm_and_shuts_down_cleanly() {
         round_trip(1 << 20).await.unwrap();
     }
     seeds(0..10).run(|sim| {
-        guest::host(sim, "echo", echo);
+        guest::server(sim, "echo", echo);
         sim.storm(20 * SEC);
-        guest::run_on(sim, "client", client);
+        guest::call_on(sim, "client", |()| client(), ());
         sim.terminate("echo");
         sim.run_for(SEC);
-        assert_eq!(guest::run_on(sim, "echo", || std::fs::read_to_string("/goodbye").unwrap()), "clean");
+        assert_eq!(guest::call_on(sim, "echo", |()| std::fs::read_to_string("/goodbye").unwrap(), ()), "clean");
     });
 }
 
@@ -72,5 +72,5 @@ fn busy_loops_and_blocking_work_let_time_pass() {
         }
         assert!(timeout(10 * MS, tokio::task::spawn_blocking(|| std::thread::sleep(300 * MS))).await.is_err());
     }
-    seeds(0..3).run(|sim| guest::run(sim, main));
+    seeds(0..3).run(|sim| guest::call(sim, |()| main(), ()));
 }

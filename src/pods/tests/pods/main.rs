@@ -6,7 +6,6 @@
     clippy::unwrap_used,
     reason = "guests are ordinary programs"
 )]
-#![expect(deprecated, reason = "released tests use the entry points that take closures")]
 
 mod executables;
 
@@ -79,19 +78,20 @@ fn serve() -> io::Result<()> {
 
 /// What `web-0` tells: its settings, its starts and its node; and its address.
 fn ask(sim: &Sim) -> [String; 4] {
-    guest::run(sim, || {
+    let ask_web_0 = |()| {
         let (mut stream, mut answer) =
             (TcpStream::connect("web-0.web.default.svc.cluster.local:80").unwrap(), String::new());
         let address = stream.peer_addr().unwrap();
         stream.write_all(b"\r\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
         let answer = format!("{};{address}", answer.rsplit('\n').next().unwrap());
         answer.split(';').map(String::from).collect::<Vec<_>>().try_into().unwrap()
-    })
+    };
+    guest::call(sim, ask_web_0, ())
 }
 
 fn deployed<'s>(sim: &'s Sim, manifest: &str) -> Cluster<'s> {
     let cluster = Cluster::new(sim, 3);
-    cluster.image("example/web", serve);
+    cluster.register("example/web", serve);
     cluster.apply(manifest);
     settle(sim, &cluster, 1);
     cluster

@@ -8,7 +8,7 @@ mod waiting;
 use std::fmt::Debug;
 use std::io;
 use std::os::fd::AsRawFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use stormglass_guest::{self as guest, seeds};
 
@@ -55,18 +55,20 @@ fn settle() {
     std::thread::sleep(20 * crate::MS);
 }
 
-/// Runs the case in a guest, and then on the kernel. Each gets an empty directory.
-fn compare(case: fn(&Path, &mut Seen)) {
-    let observe = move |directory: &Path| {
-        let mut seen = Seen::default();
-        std::fs::create_dir(directory).unwrap();
-        case(directory, &mut seen);
-        seen.0
-    };
+/// Runs the case in a new directory, and returns what it saw.
+fn observe(case: fn(&Path, &mut Seen), directory: &Path) -> Vec<String> {
+    let mut seen = Seen::default();
+    std::fs::create_dir(directory).unwrap();
+    case(directory, &mut seen);
+    seen.0
+}
+
+/// Runs `observe` in a guest, and then on the kernel.
+fn compare(observe: fn(PathBuf) -> Vec<String>) {
     seeds(0..2).run(|sim| {
-        let simulated = guest::run(sim, move || observe(Path::new("/tmp/case")));
+        let simulated = guest::call(sim, observe, "/tmp/case".into());
         let directory = std::env::temp_dir().join(format!("stormglass-syscalls-{}", std::process::id()));
-        let real = observe(&directory);
+        let real = observe(directory.clone());
         std::fs::remove_dir_all(directory).unwrap();
         assert!(!real.is_empty() && real.len() == simulated.len(), "{real:#?} {simulated:#?}");
         let differences = real.iter().zip(&simulated).filter(|(real, simulated)| real != simulated);
@@ -80,7 +82,7 @@ macro_rules! cases {
     ($(fn $name:ident($directory:pat_param, $seen:ident) $body:block)*) => {$(
         #[test]
         fn $name() {
-            super::compare(|$directory, $seen| $body);
+            super::compare(|path| super::observe(|$directory, $seen| $body, &path));
         }
     )*};
 }
