@@ -54,10 +54,6 @@
 //! function, or a closure that captures nothing. Configure it with [`Guest::args`], [`Guest::env`] and [`Guest::file`]. [`call`] copies its
 //! input and output, and [`remember`] keeps a value for the test and for later guests. Guests record their calls in a [`history()`],
 //! which the test checks.
-//!
-//! The deprecated entry points take any closure, and can cause undefined behaviour in safe code: a reference to a static, even one hidden in
-//! a value, means another copy on the other side. If you must share an atomic or a [`History`](lab::history::History), share nothing
-//! else: no files, sockets, runtimes, channels or async locks. Do not lock a shared `Mutex` in the test while a guest may hold it.
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu", not(target_feature = "crt-static")))]
 mod cpu;
@@ -67,7 +63,6 @@ mod linked;
 #[path = "unsupported.rs"]
 mod linked;
 
-mod closures;
 mod history;
 mod notes;
 
@@ -86,8 +81,6 @@ use stormglass_lab::__private::{Evidence, Failure, FailureKind};
 use stormglass_lab::sim::mistake;
 pub use stormglass_lab::{self as lab, FileSystemKind, Seeds, Sim, seeds};
 
-#[expect(deprecated, reason = "they stay for released tests")]
-pub use self::closures::{client, host, run, run_on};
 pub use self::history::history;
 pub use self::notes::{recall, remember};
 
@@ -100,7 +93,6 @@ pub struct Guest {
     /// `argv[0]`.
     name: Option<String>,
     may_panic: bool,
-    isolated: bool,
 }
 
 /// It leaves out the environment and the files, which may hold secrets.
@@ -130,7 +122,7 @@ fn kernel(sim: &Sim) -> Rc<Kernel> {
 impl Guest {
     /// No arguments, four CPUs, `/` as the working directory, and only `HOME` and `HOSTNAME` in the environment.
     pub fn new() -> Self {
-        Self { settings: Settings::default(), name: None, may_panic: false, isolated: false }
+        Self { settings: Settings::default(), name: None, may_panic: false }
     }
 
     /// Adds arguments. The program's name, `argv[0]`, is its host's.
@@ -194,24 +186,17 @@ impl Guest {
         self
     }
 
-    /// Says that its `main` shares no value with the test, so that its memory can go when it ends.
-    #[doc(hidden)]
-    pub const fn isolated(mut self) -> Self {
-        self.isolated = true;
-        self
-    }
-
     /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
     /// than 0, fails the test unless the host [may crash](Sim::may_crash).
     pub fn server<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
         let kernel = kernel(sim);
-        let guest = self.clone().isolated();
+        let guest = self.clone();
         sim.host(name, move || succeeds(guest.start_on(kernel.clone(), main)));
     }
 
     /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
     pub fn background<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
-        sim.client(name, succeeds(self.clone().isolated().start(sim, main)));
+        sim.client(name, succeeds(self.start(sim, main)));
     }
 
     /// Runs `function` as a process on the host `name`, beside its program, and returns its output.
@@ -223,7 +208,21 @@ impl Guest {
         O: Serialize + DeserializeOwned + 'static,
     {
         let input = notes::encode(&input);
-        notes::decode(&self.output_on(sim, name, move || notes::encode(&function(notes::decode(&input)))))
+        let output = Rc::new(Cell::new(None));
+        let into = output.clone();
+        let main = move || {
+            let json = notes::encode(&function(notes::decode(&input)));
+
+            // The world makes the copy, because the memory of a process goes when it ends.
+            linked::visit(&mut || into.set(Some(json.clone())));
+            0
+        };
+        let exit = sim.run_on(name, linked::run(kernel(sim), self.clone(), Box::new(main)));
+
+        match output.take() {
+            Some(json) => notes::decode(&json),
+            None => sim.end_with(Failure::on(name, FailureKind::Violation, Evidence::Unreturned(exit.to_string()))),
+        }
     }
 
     /// As [`Self::call_on`], on the test's own host.
@@ -241,37 +240,12 @@ impl Guest {
         self.start_on(kernel(sim), main)
     }
 
-    fn start_on<T: Termination, F>(&self, kernel: Rc<Kernel>, main: F) -> impl Future<Output = Exit> + use<T, F>
+    fn start_on<T>(&self, kernel: Rc<Kernel>, main: fn() -> T) -> impl Future<Output = Exit> + use<T>
     where
-        F: FnOnce() -> T + 'static,
+        T: Termination + 'static,
     {
         let code = |code: ExitCode| (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(1);
         linked::run(kernel, self.clone(), Box::new(move || code(main().report())))
-    }
-
-    /// What `main` returned, or how the process ended before that.
-    fn output_of<T: 'static, F>(&self, sim: &Sim, main: F) -> impl Future<Output = Result<T, Exit>> + use<T, F>
-    where
-        F: FnOnce() -> T + 'static,
-    {
-        let output = Rc::new(Cell::new(None));
-        let into = output.clone();
-        let main = move || {
-            into.set(Some(main()));
-            0
-        };
-        let process = linked::run(kernel(sim), self.clone(), Box::new(main));
-        async move {
-            let exit = process.await;
-            output.take().ok_or(exit)
-        }
-    }
-
-    fn output_on<T: 'static>(&self, sim: &Sim, name: &str, main: impl FnOnce() -> T + 'static) -> T {
-        let output = sim.run_on(name, self.output_of(sim, main));
-        output.unwrap_or_else(|exit| {
-            sim.end_with(Failure::on(name, FailureKind::Violation, Evidence::Unreturned(exit.to_string())))
-        })
     }
 }
 

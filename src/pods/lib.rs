@@ -54,43 +54,15 @@ impl<'s> Cluster<'s> {
 
     /// As [`Self::register`], with the files, environment and limits of `guest`. The pod's spec adds to them.
     pub fn register_with<T: Termination + 'static>(&self, image: &str, guest: Guest, main: fn() -> T) {
-        self.add_image(image, guest.isolated(), main);
-    }
-
-    /// As [`Self::register`], with a closure.
-    #[deprecated(note = "unsound if a shared value points into a static; use `register`")]
-    pub fn image<T: Termination + 'static>(&self, name: &str, main: impl Fn() -> T + Send + Sync + 'static) {
-        self.add_image(name, Guest::new(), main);
-    }
-
-    /// As [`Self::register_with`], with a closure.
-    #[deprecated(note = "unsound if a shared value points into a static; use `register_with`")]
-    pub fn image_with<T: Termination + 'static>(
-        &self,
-        name: &str,
-        guest: Guest,
-        main: impl Fn() -> T + Send + Sync + 'static,
-    ) {
-        self.add_image(name, guest, main);
-    }
-
-    #[expect(deprecated, reason = "`register` gives it a function")]
-    fn add_image<T: Termination + 'static>(
-        &self,
-        name: &str,
-        guest: Guest,
-        main: impl Fn() -> T + Send + Sync + 'static,
-    ) {
-        let main = &*Box::leak(Box::new(main));
         let settings = guest.clone().parts().0.clone();
         let start = move |sim: &Sim, launch: Launch| -> Process {
             let mut guest = if launch.may_crash { guest.clone().may_panic() } else { guest.clone() };
             let (settings, name) = guest.parts();
             *settings = launch.settings;
             *name = launch.name;
-            Box::pin(guest.process(sim, main))
+            Box::pin(guest.start(sim, main))
         };
-        self.inner.register(name, Program::Linked(settings, Box::new(start)));
+        self.inner.register(image, Program::Linked(settings, Box::new(start)));
     }
 
     /// Registers real programs as an image. The command of `executable` is its entry point, which a container's `command` replaces.

@@ -2,8 +2,8 @@
 //!
 //! Its addresses depend only on what guests did, it takes no lock, and it makes no system call. An allocation is also where a thread is preempted.
 //!
-//! The large blocks of an ended process give their pages back, unless the test may hold values from it. Its small blocks stay: glibc's
-//! statics, which all processes share, may point to some.
+//! The large blocks of an ended process give their pages back. Its small blocks stay: glibc's statics, which all processes share, may
+//! point to some.
 
 use std::arch::naked_asm;
 use std::cell::Cell;
@@ -32,7 +32,6 @@ unsafe extern "C" {
     fn __libc_free(block: *mut c_void);
     static __ehdr_start: u8;
     static _etext: u8;
-    static _end: u8;
 }
 
 thread_local! {
@@ -50,10 +49,6 @@ pub(super) fn is_global_allocator() -> bool {
 /// Whether a thread may be preempted at this address. glibc and the unwinder may hold a lock that all processes share.
 pub(super) fn is_own_code(address: usize) -> bool {
     (&raw const __ehdr_start as usize..&raw const _etext as usize).contains(&address)
-}
-
-fn is_static(address: usize) -> bool {
-    (&raw const __ehdr_start as usize..&raw const _end as usize).contains(&address)
 }
 
 /// Four sizes for each power of two, from 64 bytes.
@@ -201,17 +196,16 @@ impl Heap {
             * PAGE) as u64
     }
 
-    /// Forgets what an ended process has, and with `discard` empties its large blocks. Their addresses are not used again, so a stale
+    /// Forgets what an ended process has, and empties its large blocks. Their addresses are not used again, so a stale
     /// pointer reaches nobody else's data.
-    pub fn disown(&self, owner: &Image, discard: bool) {
+    pub fn disown(&self, owner: &Image) {
         for large in self.large_of(owner) {
             large.owner.set(null());
-            if discard {
-                // The first page has the header, which `free` needs.
-                let (from, len) = (std::ptr::from_ref(large) as usize + 2 * PAGE, size_of_class(large.class) - PAGE);
-                // SAFETY: whole pages of one allocation, whose process never runs again and has shared nothing.
-                unsafe { super::trap::raw(libc::SYS_madvise, [from, len, libc::MADV_DONTNEED as usize, 0, 0, 0]) };
-            }
+
+            // The first page has the header, which `free` needs.
+            let (from, len) = (std::ptr::from_ref(large) as usize + 2 * PAGE, size_of_class(large.class) - PAGE);
+            // SAFETY: whole pages of one allocation, whose process never runs again and has shared nothing.
+            unsafe { super::trap::raw(libc::SYS_madvise, [from, len, libc::MADV_DONTNEED as usize, 0, 0, 0]) };
         }
     }
 
@@ -319,8 +313,7 @@ unsafe extern "C" fn free(block: *mut c_void) {
     unsafe {
         match Heap::of(block) {
             Some(heap) => heap.release(super::cpu(), block),
-            // A reference count in a static, as of `Arc::<str>::default()`, is counted up in one copy and down in another.
-            None if guest().is_some() || is_static(block as usize) => {}
+            None if guest().is_some() => {}
             None => __libc_free(block),
         }
     }

@@ -85,8 +85,6 @@ unsafe extern "C" fn __libc_start_main(
 pub struct Image {
     statics: Box<UnsafeCell<[u8]>>,
     environment: Cell<*mut *mut c_char>,
-    /// Whether nothing outside of the process can point into its heap.
-    isolated: bool,
     /// Bytes that it has allocated and not freed: in small blocks, and in large ones.
     pub(super) allocated: [Cell<u64>; 2],
     /// The keys of thread-local storage that it has taken from glibc, which has 1,024.
@@ -114,13 +112,12 @@ pub(super) fn leak_list(texts: impl Iterator<Item = *mut c_char>) -> *mut *mut c
 }
 
 impl Image {
-    pub fn new(isolated: bool) -> Self {
+    pub fn new() -> Self {
         let statics = Box::into_raw(cpu().images.fresh.clone());
         // SAFETY: `UnsafeCell<[u8]>` has the layout of `[u8]`.
         let statics = unsafe { Box::from_raw(statics as *mut UnsafeCell<[u8]>) };
         Self {
             statics,
-            isolated,
             environment: Cell::new(null_mut()),
             allocated: Default::default(),
             keys: RefCell::default(),
@@ -198,7 +195,7 @@ impl Image {
 
 impl Drop for Image {
     fn drop(&mut self) {
-        cpu().heap.disown(self, self.isolated);
+        cpu().heap.disown(self);
         for key in self.keys.take() {
             // SAFETY: the key is this process's, and none of its threads runs again.
             unsafe { libc::pthread_key_delete(key) };

@@ -8,8 +8,8 @@
 //! 2. **Statics.** The program's `.data` and `.bss` are swapped for those of a process while its threads are served ([`Image::enter`]). This
 //!    module keeps its own state on the heap, behind a pointer that is the same in every copy.
 //! 3. **Pointers.** The arguments of a system call are valid, as the kernel would require of the guest's own unsafe code ([`Ptr`]).
-//! 4. **Sharing.** What the test shares with a guest holds no pointer into statics or stacks. Only the deprecated entry points can break
-//!    that. The stack of a killed thread is kept unchanged for a while, in case a waiter on it is still queued somewhere.
+//! 4. **Sharing.** The test and a guest share no pointer: a guest starts from a function, and values cross as JSON.
+//!    The stack of a killed thread is kept unchanged for a while, in case a waiter on it is still queued somewhere.
 //!
 //! | file | job |
 //! |---|---|

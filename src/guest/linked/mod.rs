@@ -59,7 +59,7 @@ impl Body for Handle {
 
 /// Runs `main` as a process, within the calling task's process of the world.
 pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>) -> Exit {
-    let Guest { settings, name, may_panic, isolated } = guest;
+    let Guest { settings, name, may_panic } = guest;
     let stream = |name: &str| kernel.world.stream(name);
     let linked = Rc::new_cyclic(|this| Linked {
         process: Rc::new(Process::new(kernel.clone(), Rc::new(settings), stream, Handle(this.clone()))),
@@ -68,7 +68,7 @@ pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>
         signals: signal::Actions::default(),
         may_panic,
         measured: Cell::new(None),
-        image: Image::new(isolated),
+        image: Image::new(),
     });
     linked.start(name, main);
     linked.wait().await

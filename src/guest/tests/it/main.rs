@@ -7,7 +7,6 @@
     clippy::unwrap_used,
     reason = "guests are ordinary programs"
 )]
-#![expect(deprecated, reason = "one test shares a static with its guest")]
 #![cfg_attr(
     not(feature = "all-tests"),
     allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")

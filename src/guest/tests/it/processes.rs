@@ -176,6 +176,23 @@ fn large_blocks_of_a_killed_process_go_and_what_it_has_remembered_stays() {
     });
 }
 
+#[test]
+fn large_blocks_of_a_call_go_and_its_output_stays() {
+    seeds(0..1).run(|sim| {
+        let leak_and_return = |()| {
+            std::hint::black_box(vec![1u8; 8 << 20].leak());
+            "7".repeat(1 << 20)
+        };
+
+        let before = resident();
+        for _ in 0..10 {
+            assert!(guest::call(sim, leak_and_return, ()) == "7".repeat(1 << 20));
+        }
+        let grown = resident() - before;
+        assert!(grown < 40 << 10, "{grown} KiB");
+    });
+}
+
 /// More restarts than glibc has keys of thread-local storage. `STORMGLASS_WIDE` asks for 10,000.
 #[cfg_attr(feature = "all-tests", test)]
 fn restarts_take_at_most_200_kb_each() {

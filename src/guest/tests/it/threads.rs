@@ -2,7 +2,7 @@
 #![expect(unsafe_code, reason = "std cannot set the rounding mode")]
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Condvar, Mutex};
 use std::thread::{self, Builder, park, sleep};
 
 use stormglass_guest::{self as guest, seeds};
@@ -109,11 +109,6 @@ fn no_guest_runs_beside_a_later_thread_of_the_test() {
         thread::spawn(park);
         sim.run_for(SEC);
     });
-}
-
-#[test]
-fn a_static_reference_count_is_not_freed() {
-    seeds(0..1).run(|sim| assert_eq!(&*guest::run(sim, Arc::<str>::default), ""));
 }
 
 #[test]
