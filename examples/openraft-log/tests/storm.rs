@@ -54,5 +54,7 @@ fn no_acknowledged_line_is_lost() {
 
 #[test]
 fn a_log_in_memory_loses_some() {
-    tokio::seeds(0..50).shrink_for(Duration::from_secs(5)).catch(|sim| storm(sim, false));
+    tokio::seeds(0..50)
+        .shrink_for(Duration::from_secs(5))
+        .catch_failure("acknowledged and lost", |sim| storm(sim, false));
 }

@@ -1,4 +1,4 @@
-//! The findings of README.md. Each test passes if a seed fails; `--nocapture` shows that seed.
+//! The findings of README.md. Each test passes if a seed fails in the way that it names; `--nocapture` shows that seed.
 
 use std::fs::File;
 use std::mem::forget;
@@ -41,12 +41,14 @@ fn fjall() -> fjall::Database {
 
 #[test]
 fn fjall_does_not_open_after_a_kill_during_creation() {
-    seeds(0..50).catch(|sim| kill_during_creation(sim, || hold(fjall())));
+    seeds(0..50).catch_failure("kind: AlreadyExists", |sim| kill_during_creation(sim, || hold(fjall())));
 }
 
 #[test]
 fn redb_does_not_open_after_a_kill_during_creation() {
-    seeds(0..50).catch(|sim| kill_during_creation(sim, || hold(redb::Database::create("/db").unwrap())));
+    seeds(0..50).catch_failure("magic number mismatch", |sim| {
+        kill_during_creation(sim, || hold(redb::Database::create("/db").unwrap()))
+    });
 }
 
 #[test]
@@ -61,7 +63,9 @@ fn fjall_does_not_open_with_a_torn_journal() {
         forget(items);
         forget(db);
     }
-    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, |()| forget(fjall())));
+    seeds(0..50).catch_failure("JournalRecovery(ChecksumMismatch)", |sim| {
+        across_a_power_loss(sim, write, |()| forget(fjall()))
+    });
 }
 
 #[test]
@@ -78,7 +82,7 @@ fn sled_loses_a_flushed_write() {
         assert!(db.contains_key("key").unwrap(), "the write is lost");
         forget(db);
     }
-    seeds(0..50).catch(|sim| across_a_power_loss(sim, write, read));
+    seeds(0..50).catch_failure("the write is lost", |sim| across_a_power_loss(sim, write, read));
 }
 
 #[test]
@@ -89,7 +93,7 @@ fn jammdb_loses_an_earlier_commit() {
         change.get_or_create_bucket("items").unwrap().put(key, "value").unwrap();
         change.commit().unwrap();
     }
-    seeds(0..100).catch(|sim| {
+    seeds(0..100).catch_failure("BucketMissing", |sim| {
         sim.filesystem(FileSystemKind::Ext4);
         guest::server(sim, "db", || {
             if !std::fs::exists("/db").unwrap() {
@@ -103,9 +107,17 @@ fn jammdb_loses_an_earlier_commit() {
         // Within the second commit.
         sim.run_for(SEC + SEC / 5000);
         sim.power_loss("db").end();
-        guest::call_on(sim, "db", |()| {
-            let db = jammdb::DB::open("/db").unwrap();
-            assert!(db.tx(false).unwrap().get_bucket("items").unwrap().get("first").is_some(), "the commit is lost");
-        }, ());
+        guest::call_on(
+            sim,
+            "db",
+            |()| {
+                let db = jammdb::DB::open("/db").unwrap();
+                assert!(
+                    db.tx(false).unwrap().get_bucket("items").unwrap().get("first").is_some(),
+                    "the commit is lost"
+                );
+            },
+            (),
+        );
     });
 }

@@ -45,10 +45,13 @@ fn in_a_storm(sim: &Sim, main: fn() -> Result<(), Box<dyn std::error::Error>>) {
 
 #[test]
 fn redb_3_1_3_does_not_open() {
-    seeds(0..300).shrink_for(Duration::from_secs(10)).catch(|sim| {
-        sim.filesystem(guest::FileSystemKind::Ext4);
-        in_a_storm(sim, writer!(redb_3));
-    });
+    seeds(0..300).shrink_for(Duration::from_secs(10)).catch_failure(
+        "storage.raw_file_len()? >= header.layout().len()",
+        |sim| {
+            sim.filesystem(guest::FileSystemKind::Ext4);
+            in_a_storm(sim, writer!(redb_3));
+        },
+    );
 }
 
 #[test]

@@ -50,5 +50,5 @@ fn no_read_goes_back() {
 #[test]
 fn without_its_second_step_a_read_goes_back() {
     // Prints the shrunk plan, and leaves it with its timeline in target/stormglass.
-    tokio::seeds(0..200).catch(|sim| storm(sim, false));
+    tokio::seeds(0..200).catch_failure("no linearization exists", |sim| storm(sim, false));
 }

@@ -61,5 +61,7 @@ fn it_serves_again_and_loses_nothing() {
 
 #[test]
 fn addresses_that_are_resolved_once_are_caught() {
-    seeds(0..100).shrink_for(10 * SEC).catch(|sim| in_a_storm(sim, Guest::new().env("REGISTRY_BUG", "1")));
+    seeds(0..100)
+        .shrink_for(10 * SEC)
+        .catch_failure("no peer answers", |sim| in_a_storm(sim, Guest::new().env("REGISTRY_BUG", "1")));
 }

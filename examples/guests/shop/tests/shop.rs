@@ -38,7 +38,9 @@ fn nobody_pays_twice() {
 
 #[test]
 fn a_new_key_for_each_attempt_is_caught() {
-    seeds(0..100).shrink_for(10 * SEC).catch(|sim| in_a_storm(sim, Guest::new().env("SHOP_BUG", "1")));
+    seeds(0..100)
+        .shrink_for(10 * SEC)
+        .catch_failure("was charged", |sim| in_a_storm(sim, Guest::new().env("SHOP_BUG", "1")));
 }
 
 fn committed() -> i64 {
@@ -81,5 +83,5 @@ fn sqlite_with_a_write_ahead_log_keeps_its_commits() {
 
 #[test]
 fn sqlite_without_syncs_is_caught() {
-    seeds(0..20).catch(|sim| commits_survive(sim, "pragma synchronous = off"));
+    seeds(0..20).catch_failure("committed rows are gone", |sim| commits_survive(sim, "pragma synchronous = off"));
 }

@@ -68,7 +68,7 @@ fn a_synced_write_survives() {
 
 #[test]
 fn an_unsynced_write_is_lost() {
-    seeds(0..20).catch(|sim| kept_after_power_loss(with_host(sim), write_plainly, false));
+    seeds(0..20).catch_failure("the write is lost", |sim| kept_after_power_loss(with_host(sim), write_plainly, false));
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_synced_mapping_survives() {
 
 #[test]
 fn an_unsynced_mapping_is_lost() {
-    seeds(0..20).catch(|sim| kept_after_power_loss(with_host(sim), write_mapped, false));
+    seeds(0..20).catch_failure("the write is lost", |sim| kept_after_power_loss(with_host(sim), write_mapped, false));
 }
 
 #[test]

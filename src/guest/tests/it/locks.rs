@@ -196,8 +196,8 @@ fn an_update_across_two_holds_of_a_spin_lock_is_lost() {
                 with_spin_lock(&locked, |_| spin_loop(), &|| total.store(read.get() + 1, SeqCst));
             }
         });
-        assert_eq!(total.into_inner(), THREADS * UPDATES);
+        assert_eq!(total.into_inner(), THREADS * UPDATES, "an update is lost");
     };
 
-    seeds(0..200).shrink_for(Duration::ZERO).catch(|sim| guest::call(sim, deposit, ()));
+    seeds(0..200).shrink_for(Duration::ZERO).catch_failure("an update is lost", |sim| guest::call(sim, deposit, ()));
 }

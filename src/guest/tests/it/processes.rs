@@ -87,7 +87,7 @@ fn exit_codes_and_signals_reach_the_test() {
 
 #[test]
 fn a_race_without_a_system_call_is_found() {
-    seeds(0..100).shrink_for(Duration::ZERO).catch(|sim| {
+    seeds(0..100).shrink_for(Duration::ZERO).catch_failure("the name was added twice", |sim| {
         let names = guest::call(
             sim,
             |()| {
@@ -103,7 +103,7 @@ fn a_race_without_a_system_call_is_found() {
             },
             (),
         );
-        assert_eq!(names.len(), 1);
+        assert_eq!(names.len(), 1, "the name was added twice");
     });
 }
 

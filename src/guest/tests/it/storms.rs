@@ -26,7 +26,7 @@ fn greeting() -> io::Result<usize> {
 
 #[test]
 fn a_client_that_starts_later_is_cut_off_too() {
-    seeds(30).catch(|sim| {
+    seeds(30).catch_failure("connection-timed-out", |sim| {
         guest::server(sim, "web", greet);
         guest::server(sim, "other", park);
         sim.run_for(SEC);
@@ -68,7 +68,9 @@ fn link_faults_reach_a_call_among_several_servers() {
         guest::call(sim, ping, ())
     };
 
-    seeds(10).catch(|sim| assert!(ping_in_storm(sim, Kind::ResetConnections)));
+    seeds(10).catch_failure("the connection broke", |sim| {
+        assert!(ping_in_storm(sim, Kind::ResetConnections), "the connection broke")
+    });
     for kind in [Kind::Partition, Kind::PartitionOneWay, Kind::SlowLink, Kind::LossyLink] {
         seeds(4).run(|sim| assert!(ping_in_storm(sim, kind)));
     }
@@ -91,8 +93,11 @@ fn a_test_that_ends_before_its_storm_fails() {
 
 #[test]
 fn each_catch_needs_a_failure_of_its_own() {
-    seeds(1).catch(|sim| guest::call(sim, |bug: bool| assert!(!bug), true));
-    let second = std::panic::catch_unwind(|| seeds(1).catch(|sim| guest::call(sim, |bug: bool| assert!(!bug), false)));
+    let program = |has_bug: bool| assert!(!has_bug, "a planted bug");
+    let catch = |has_bug| seeds(1).catch_failure("a planted bug", |sim| guest::call(sim, program, has_bug));
+
+    catch(true);
+    let second = std::panic::catch_unwind(|| catch(false));
     assert_eq!(second.is_err(), std::env::var_os("STORMGLASS_ANSWER").is_none());
 }
 
@@ -119,20 +124,20 @@ fn the_longer_of_two_freezes_holds() {
 
 #[test]
 fn one_read_may_get_part_of_a_message() {
-    seeds(10).catch(|sim| {
+    seeds(10).catch_failure("the read is short", |sim| {
         guest::server(sim, "web", greet);
         sim.run_for(SEC);
-        assert_eq!(guest::call(sim, |()| greeting().unwrap(), ()), 4000);
+        assert_eq!(guest::call(sim, |()| greeting().unwrap(), ()), 4000, "the read is short");
     });
 }
 
 #[test]
 fn a_lossy_link_repeats_datagrams() {
-    seeds(3).catch(|sim| {
+    seeds(3).catch_failure("a datagram came twice", |sim| {
         guest::server(sim, "sink", || {
             let (socket, mut seen, mut byte) = (UdpSocket::bind("0.0.0.0:9").unwrap(), Vec::new(), [0]);
             while socket.recv(&mut byte).is_ok() {
-                assert!(!seen.contains(&byte));
+                assert!(!seen.contains(&byte), "a datagram came twice");
                 seen.push(byte);
             }
         });
@@ -168,7 +173,8 @@ fn counts_in(sim: &Sim, guest: Guest, storm: fn(&Sim, Duration)) {
 fn a_kill_falls_between_a_truncation_and_a_write() {
     let kills = |sim: &Sim, lasts| sim.storm_of(&[Kind::Kill], lasts);
     // With shrinking, so that a plan with such a fault is read back and fails again.
-    guest::seeds(0..100).catch(|sim| counts_in(sim, Guest::new().env("IN_PLACE", "1"), kills));
+    guest::seeds(0..100)
+        .catch_failure("ParseIntError { kind: Empty }", |sim| counts_in(sim, Guest::new().env("IN_PLACE", "1"), kills));
 }
 
 #[test]
@@ -180,7 +186,7 @@ const CRASHES: [&str; 3] = ["kill", "power_loss", "terminate"];
 
 #[test]
 fn a_disk_error_excuses_no_other_assertion() {
-    seeds(60).catch(|sim| {
+    seeds(60).catch_failure("the write was ignored", |sim| {
         guest::server(sim, "db", || {
             loop {
                 let _ignored = fs::write("/value", "new");
@@ -195,7 +201,7 @@ fn a_disk_error_excuses_no_other_assertion() {
 
 #[test]
 fn a_sync_that_is_retried_has_lost_its_data() {
-    seeds(200).catch(|sim| {
+    seeds(200).catch_failure("the log has a hole", |sim| {
         guest::server(sim, "db", || -> io::Result<()> {
             let mut log = File::options().create(true).append(true).open("/log")?;
             assert!(!fs::read("/log")?.contains(&0), "the log has a hole");
@@ -219,7 +225,7 @@ fn until_the_disk_fails() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn a_disk_error_excuses_no_exit_long_after_it() {
-    seeds(30).catch(|sim| {
+    seeds(30).catch_failure("a-write-is-missing", |sim| {
         guest::server(sim, "db", || (until_the_disk_fails(), sleep(30 * SEC), Err::<(), _>("a write is missing")).2);
         sim.full_storm_without(&CRASHES, 10 * SEC);
         sim.run_for(50 * SEC);
@@ -228,7 +234,7 @@ fn a_disk_error_excuses_no_exit_long_after_it() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn a_disk_error_excuses_no_client() {
-    seeds(30).catch(|sim| {
+    seeds(30).catch_failure("os-code-kind-inputoutputerror", |sim| {
         guest::server(sim, "db", until_the_disk_fails);
         guest::background(sim, "db", || (0..100).try_for_each(|_| fs::write("/check", "x").map(|()| sleep(100 * MS))));
         sim.full_storm_without(&CRASHES, 10 * SEC);
@@ -237,7 +243,7 @@ fn a_disk_error_excuses_no_client() {
 
 #[test]
 fn a_disk_error_excuses_no_panic_of_a_client() {
-    seeds(30).catch(|sim| {
+    seeds(30).catch_failure("kind: InputOutputError", |sim| {
         guest::server(sim, "db", park);
         sim.client("db", async {
             for _ in 0..100 {
@@ -260,7 +266,7 @@ fn an_exit_without_a_disk_error_fails() {
 
 #[test]
 fn the_wall_clock_steps_back() {
-    seeds(30).catch(|sim| {
+    seeds(30).catch_failure("SystemTimeError", |sim| {
         guest::server(sim, "db", || {
             loop {
                 let before = SystemTime::now();

@@ -27,12 +27,12 @@ fn deposits(atomically: bool) {
             *held = sum;
         }
     });
-    assert_eq!(total.into_inner().unwrap(), 200);
+    assert_eq!(total.into_inner().unwrap(), 200, "an update is lost");
 }
 
 #[test]
 fn an_update_across_two_holds_of_a_lock_is_lost() {
-    seeds(0..200).catch(|sim| guest::call(sim, deposits, false));
+    seeds(0..200).catch_failure("an update is lost", |sim| guest::call(sim, deposits, false));
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn locks_taken_in_two_orders_deadlock() {
         let accounts = [Mutex::new(()), Mutex::new(())];
         in_parallel(|from| (0..100).for_each(|_| drop((accounts[from].lock(), accounts[1 - from].lock()))));
     };
-    seeds(0..200).catch(|sim| guest::call(sim, transfer, ()));
+    seeds(0..200).catch_failure("deadlock-on-a-lock", |sim| guest::call(sim, transfer, ()));
 }
 
 #[cfg_attr(feature = "all-tests", test)]
@@ -60,20 +60,23 @@ fn a_thread_may_wait_milliseconds_for_a_cpu() {
             thread::scope(|scope| {
                 scope.spawn(|| done.store(true, SeqCst));
                 sleep(2 * MS);
-                assert!(done.load(SeqCst));
+                assert!(done.load(SeqCst), "the thread is late");
             });
         }
     };
-    seeds(0..200).catch(|sim| guest::call(sim, race, ()));
+    seeds(0..200).catch_failure("the thread is late", |sim| guest::call(sim, race, ()));
 }
 
 #[test]
 fn a_condition_variable_may_wake_without_a_notification() {
     let wait = |()| {
         let (lock, never) = (Mutex::new(()), Condvar::new());
-        (0..20).for_each(|_| assert!(never.wait_timeout(lock.lock().unwrap(), SEC).unwrap().1.timed_out()));
+        for _ in 0..20 {
+            let (_held, wait) = never.wait_timeout(lock.lock().unwrap(), SEC).unwrap();
+            assert!(wait.timed_out(), "a spurious wakeup");
+        }
     };
-    seeds(0..50).catch(|sim| guest::call(sim, wait, ()));
+    seeds(0..50).catch_failure("a spurious wakeup", |sim| guest::call(sim, wait, ()));
 }
 
 #[test]

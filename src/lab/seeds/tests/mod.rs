@@ -64,7 +64,7 @@ fn what_is_synced_survives() {
 
 #[test]
 fn what_is_not_synced_is_lost_in_some_seed() {
-    seeds(0..20).catch(|sim| power_goes(sim, false));
+    seeds(0..20).catch_failure("a number that was answered for is gone", |sim| power_goes(sim, false));
 }
 
 /// What a test says that fails on purpose.
@@ -282,7 +282,9 @@ fn an_enumeration_passes_a_server_that_syncs() {
 
 #[test]
 fn an_enumeration_of_one_seed_finds_a_missing_sync() {
-    seeds(0..1).enumerate().catch(|sim| numbers_under_a_storm(sim, false));
+    seeds(0..1)
+        .enumerate()
+        .catch_failure("a number that was answered for is gone", |sim| numbers_under_a_storm(sim, false));
 }
 
 #[test]

@@ -153,7 +153,9 @@ fn the_set_comes_back_after_a_storm() {
 
 #[test]
 fn a_container_that_fails_fails_the_test() {
-    seeds(0..1).catch(|sim| drop(deployed(sim, &MANIFEST.replace("greeting: hello", "other: key"))));
+    seeds(0..1).catch_failure("os-code-kind-notfound", |sim| {
+        drop(deployed(sim, &MANIFEST.replace("greeting: hello", "other: key")))
+    });
 }
 
 /// Asserts that the manifest with one text replaced is refused with these words.
@@ -242,12 +244,12 @@ fn deployment(containers: &str) -> String {
 
 #[test]
 fn a_storm_also_deletes_the_pods_that_replace_others() {
-    seeds(0..8).shrink_for(Duration::ZERO).catch(|sim| {
+    seeds(0..8).shrink_for(Duration::ZERO).catch_failure("a fourth start", |sim| {
         let cluster = Cluster::new(sim, 1);
         cluster.register("counter", || {
             let starts = guest::recall("starts").unwrap_or(0) + 1;
             guest::remember("starts", &starts);
-            assert!(starts < 4);
+            assert!(starts < 4, "a fourth start");
             std::thread::park();
         });
         cluster.apply(&deployment("[{name: a, image: counter}]"));
@@ -289,7 +291,7 @@ fn only_the_image_that_may_crash_does() {
         sim.run_for(20 * SEC);
     };
     seeds(0..1).run(|sim| with(sim, "buggy"));
-    seeds(0..1).catch(|sim| with(sim, "quiet"));
+    seeds(0..1).catch_failure("a bug", |sim| with(sim, "quiet"));
 }
 
 /// The set `web`, whose containers keep writing to their claim and give up at the first error.
@@ -315,12 +317,14 @@ fn a_disk_fault_reaches_a_claim_and_excuses_only_its_own_error() {
         sim.run_for(40 * SEC);
     };
     seeds(0..2).run(|sim| storm(sim, || write_claim().unwrap()));
-    seeds(0..2).shrink_for(Duration::ZERO).catch(|sim| storm(sim, || assert!(write_claim().is_ok(), "a bug")));
+    seeds(0..2)
+        .shrink_for(Duration::ZERO)
+        .catch_failure("a bug", |sim| storm(sim, || assert!(write_claim().is_ok(), "a bug")));
 }
 
 #[test]
 fn a_container_has_no_excuse_in_the_disk_error_of_another() {
-    seeds(0..3).shrink_for(Duration::ZERO).catch(|sim| {
+    seeds(0..3).shrink_for(Duration::ZERO).catch_failure("exit status 7", |sim| {
         let cluster = Cluster::new(sim, 1);
         cluster.register("writer", || {
             while guest::recall::<bool>("failed").is_none() {
@@ -333,7 +337,7 @@ fn a_container_has_no_excuse_in_the_disk_error_of_another() {
             while guest::recall::<bool>("failed").is_none() {
                 std::thread::sleep(SEC / 4);
             }
-            std::process::ExitCode::FAILURE
+            std::process::ExitCode::from(7)
         });
         cluster.apply(&deployment("[{name: a, image: writer}, {name: b, image: buggy}]"));
         sim.run_for(20 * SEC);

@@ -132,13 +132,15 @@ fn a_new_file_survives(sim: &Sim, writer: fn(Executable) -> Executable) {
         sim.run_for(SEC);
         sim.power_loss(&host).lasts(SEC);
         sim.run_for(2 * SEC);
-        assert_eq!(shell("cat /new").run_on(sim, &host).stdout, "kept\n");
+        assert_eq!(shell("cat /new").run_on(sim, &host).stdout, "kept\n", "the new file is lost");
     }
 }
 
 #[test]
 fn a_new_file_needs_a_sync_of_its_directory() {
-    seeds(0..4).shrink_for(Duration::ZERO).catch(|sim| a_new_file_survives(sim, |writer| writer));
+    seeds(0..4)
+        .shrink_for(Duration::ZERO)
+        .catch_failure("the new file is lost", |sim| a_new_file_survives(sim, |writer| writer));
 }
 
 #[cfg_attr(feature = "all-tests", test)]
