@@ -4,6 +4,7 @@ mod escapes;
 mod like_tokio;
 mod ported;
 mod sites;
+mod storms;
 mod tools;
 
 use std::cell::Cell;
