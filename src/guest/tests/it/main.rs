@@ -13,6 +13,7 @@
 )]
 
 mod channels;
+mod documented_names;
 mod executables;
 mod faults;
 mod histories;

@@ -7,6 +7,7 @@
     reason = "guests are ordinary programs"
 )]
 
+mod documented_names;
 mod executables;
 
 use std::fs::{self, File};
