@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stormglass_lab::__private::{FailureKind, note_void};
 
-use crate::linked::visit;
+use crate::linked::{report_mistake, visit};
 
 thread_local! {
     /// Of the simulation's thread.
@@ -16,7 +15,7 @@ thread_local! {
 
 /// Ends the test, also from within a guest.
 pub(crate) fn mistake(what: &str) -> ! {
-    visit(&mut || note_void(FailureKind::Mistake));
+    report_mistake(what);
     stormglass_lab::sim::mistake(what)
 }
 

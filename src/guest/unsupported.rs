@@ -14,6 +14,8 @@ pub fn visit(work: &mut dyn FnMut()) {
     work();
 }
 
+pub fn report_mistake(_: &str) {}
+
 pub async fn run(_: Rc<Kernel>, _: Guest, _: Box<dyn FnOnce() -> u8>) -> Exit {
     unreachable!("`install` has refused")
 }

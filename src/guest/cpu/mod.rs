@@ -69,6 +69,8 @@ pub enum Request {
     Panic(String, Option<Backtrace>),
     /// A closure to run with the world's thread-local storage.
     Visit(Visit),
+    /// The test cannot be carried out as it is written.
+    Mistake(String),
     /// The thread cannot go on.
     Fatal(Fatal, Backtrace),
 }
@@ -243,6 +245,13 @@ pub fn visit(work: &mut dyn FnMut()) {
     // SAFETY: only the lifetime changes, and `ask` returns after the closure has run.
     let work = unsafe { std::mem::transmute::<&mut dyn FnMut(), &'static mut dyn FnMut()>(work) };
     cpu.ask(Request::Visit(Visit(work)));
+}
+
+/// Tells the simulation of a mistake in the test, if a guest calls. The guest's panic alone would count as a crash of its program.
+pub fn report_mistake(what: &str) {
+    if let Some(cpu) = guest() {
+        cpu.ask(Request::Mistake(what.to_owned()));
+    }
 }
 
 /// The state of each thread of the process, as proc_pid_stat(5) names it.

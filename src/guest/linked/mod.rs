@@ -12,7 +12,7 @@ use std::rc::{Rc, Weak};
 use stormglass_kernel::linux::{Body, Kernel, Process, Program};
 
 use crate::cpu::{Image, Start};
-pub use crate::cpu::{install, visit};
+pub use crate::cpu::{install, report_mistake, visit};
 use crate::{Exit, Guest};
 
 /// The stack of the first thread, as `ulimit -s` usually has it.

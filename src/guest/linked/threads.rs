@@ -188,6 +188,8 @@ impl Linked {
             Request::Release { handle, joined } => self.release(handle, joined)?,
             Request::Lookup { name, into } => return self.look_up(&name, into, cpu::ADDRESSES).await,
             Request::Visit(visit) => visit.run(),
+            // The copy is the world's, so it outlives the process.
+            Request::Mistake(what) => self.kernel.reporter.mistake(what.clone()),
             Request::Panic(message, backtrace) => {
                 self.flush_lines();
                 if self.may_panic {

@@ -103,6 +103,16 @@ fn a_host_that_may_crash_comes_back() {
     });
 }
 
+#[test]
+fn a_value_of_another_type_fails_even_a_host_that_may_crash() {
+    fails_with(&["a guest's value is no `bool`"], |sim| {
+        guest::remember("count", &7);
+        guest::server(sim, "app", || _ = guest::recall::<bool>("count"));
+        sim.may_crash("app");
+        sim.run_for(SEC);
+    });
+}
+
 fn guest_has_run_before() -> bool {
     std::fs::create_dir("/ran").is_err()
 }
