@@ -92,8 +92,8 @@ struct Entry {
 
 impl Entry {
     fn read(path: String) -> Self {
-        let about = if stormglass_exec::Scenario::is_at(Path::new(&path)) {
-            stormglass_exec::Scenario::about_at(Path::new(&path)).map_err(|why| one_line(&why))
+        let about = if stormglass_programs::Scenario::is_at(Path::new(&path)) {
+            stormglass_programs::Scenario::about_at(Path::new(&path)).map_err(|why| one_line(&why))
         } else {
             let scenario = load(&path, &os::read);
             let scenario =

@@ -132,7 +132,7 @@ pub fn main() -> ExitCode {
 
 /// As [`main`].
 pub(crate) fn exit_code() -> u8 {
-    stormglass_exec::serve_if_asked();
+    stormglass_programs::serve_if_asked();
     upstream::serve_if_asked();
     let matches = help::with_groups(Cli::command()).try_get_matches();
     let code = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {

@@ -175,7 +175,7 @@ fn of_fluid(name: &str, paths: &[String]) -> Result<Vec<(String, String)>, LoadE
 fn of_deployment(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<Vec<(String, String)>, String> {
     crate::rt::platform::require_linux_on_x86_64("a scenario of this deployment runs executables, and so")?;
 
-    let starter = stormglass_exec::starter::starter(name, sources, tests)?;
+    let starter = stormglass_programs::starter::starter(name, sources, tests)?;
     for warning in &starter.warnings {
         os::err(&format!("warning: {warning}\n"));
     }
@@ -191,7 +191,7 @@ fn with_schema(name: &str, text: String) -> Vec<(String, String)> {
 
     let schema = format!("{FOLDER}/executables.schema.json");
     if !os::exists(&schema) {
-        starter.push((schema, stormglass_exec::schema()));
+        starter.push((schema, stormglass_programs::schema()));
     }
     starter
 }

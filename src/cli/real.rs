@@ -1,11 +1,11 @@
 //! `stormglass up`, `serve`, `mount` and `fs`: the cache as real processes.
 
-use stormglass_serve::config::Init;
-pub use stormglass_serve::fs::Fs;
-pub use stormglass_serve::mount::Mount;
-use stormglass_serve::servers::{ServeMaster, ServeWorker};
-use stormglass_serve::up::Plan;
-use stormglass_serve::{Result, process};
+use stormglass_cache_serve::config::Init;
+pub use stormglass_cache_serve::fs::Fs;
+pub use stormglass_cache_serve::mount::Mount;
+use stormglass_cache_serve::servers::{ServeMaster, ServeWorker};
+use stormglass_cache_serve::up::Plan;
+use stormglass_cache_serve::{Result, process};
 
 use super::{BAD_INPUT, os, scenario};
 use crate::cache::assess::Manifests;
@@ -44,7 +44,7 @@ pub struct Up {
     #[arg(value_name = "MANIFEST", conflicts_with = "store")]
     manifests: Vec<String>,
     #[command(flatten)]
-    options: stormglass_serve::up::Up,
+    options: stormglass_cache_serve::up::Up,
 }
 
 /// Run one server of a real cache cluster on several machines.

@@ -19,18 +19,18 @@ pub fn open(named: &str) -> Option<Scenario> {
 
 /// As [`open`], to run on the real Alluxio in `upstream` if that is given.
 pub fn open_on(named: &str, upstream: Option<&str>) -> Option<Scenario> {
-    if stormglass_exec::Scenario::is_at(Path::new(&resolve(named))) {
+    if stormglass_programs::Scenario::is_at(Path::new(&resolve(named))) {
         os::err(&format!(
             "error: {named} is a scenario of executables; only run, check, hunt, shrink, explain and shell take one\n"
         ));
         return None;
     }
-    if let Some(what) = stormglass_exec::starter::deployment_at(Path::new(named)) {
+    if let Some(what) = stormglass_programs::starter::deployment_at(Path::new(named)) {
         os::err(&format!("error: this is {what}, not a scenario\n --> {named}:1:1\n"));
         os::err(&format!("  = `{} new --from {named}` writes a scenario for it\n", os::program()));
         return None;
     }
-    if stormglass_exec::Scenario::lacks_only_duration(Path::new(&resolve(named))) {
+    if stormglass_programs::Scenario::lacks_only_duration(Path::new(&resolve(named))) {
         os::err(&format!("error: {named} has `manifests`, but no `for`\n"));
         os::err(
             "  = add `for: 30s` to test your own manifests; the built-in cache needs `about` and `nodes` instead\n",
@@ -120,7 +120,7 @@ pub fn own() -> [Vec<String>; 2] {
     let mut of_executables = Vec::new();
     let mut of_cache = Vec::new();
     for path in paths {
-        if stormglass_exec::Scenario::about_at(Path::new(&path)).is_ok() {
+        if stormglass_programs::Scenario::about_at(Path::new(&path)).is_ok() {
             of_executables.push(path);
         } else if load(&path, &os::read).is_ok() {
             of_cache.push(path);

@@ -27,7 +27,7 @@ pub struct Args {
 pub fn run(args: &Args) -> u8 {
     let text = match args.kind.as_deref() {
         None => Some(schema()),
-        Some("executables") => Some(stormglass_exec::schema()),
+        Some("executables") => Some(stormglass_programs::schema()),
         Some("all") => Some(fields::pages()),
         Some(kind) => fields::page(kind),
     };

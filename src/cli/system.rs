@@ -32,14 +32,14 @@ fn pick(named: &[String], upstream: &upstream::Flag) -> Result<Box<dyn Commands>
 
     let paths = named.iter().flat_map(|name| os::yaml_files(name).unwrap_or_else(|_| vec![scenario::resolve(name)]));
     let (executables, others): (Vec<String>, Vec<String>) =
-        paths.partition(|path| stormglass_exec::Scenario::is_at(Path::new(path)));
+        paths.partition(|path| stormglass_programs::Scenario::is_at(Path::new(path)));
     let Some(first) = executables.first() else { return Ok(Box::new(OnCache { named: named.to_vec(), upstream })) };
 
     require_platform(first)?;
 
     // A folder may have the deployments of its scenarios too.
     let is_deployment =
-        |path: &String| !named.contains(path) && stormglass_exec::starter::deployment_at(Path::new(path)).is_some();
+        |path: &String| !named.contains(path) && stormglass_programs::starter::deployment_at(Path::new(path)).is_some();
     if let Some(other) = others.iter().find(|path| !scenario::is_manifest(path) && !is_deployment(path)) {
         return Err(format!("{first} is a scenario of executables, and {other} is not; use a command for each"));
     }

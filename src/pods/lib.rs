@@ -29,22 +29,22 @@ mod faults;
 
 use std::process::Termination;
 
-use stormglass_cluster::{Launch, Process, Program};
 use stormglass_guest::lab::sim::mistake;
 pub use stormglass_guest::{self as guest, Guest, Sim};
+use stormglass_programs_kube::{Launch, Process, Program};
 
 pub use self::faults::Kind;
 
 /// A Kubernetes cluster in a simulation. Its nodes are the hosts `node-1`, `node-2` and so on, and its control plane is `apiserver`.
 pub struct Cluster<'s> {
     sim: &'s Sim,
-    inner: stormglass_cluster::Cluster,
+    inner: stormglass_programs_kube::Cluster,
 }
 
 impl<'s> Cluster<'s> {
     /// Starts a cluster with so many nodes, and a default StorageClass of cloud disks, `standard`. A simulation can have one cluster.
     pub fn new(sim: &'s Sim, nodes: usize) -> Self {
-        Self { sim, inner: stormglass_cluster::Cluster::start(sim, nodes) }
+        Self { sim, inner: stormglass_programs_kube::Cluster::start(sim, nodes) }
     }
 
     /// Registers `main` as an image. A name without a tag stands for all its tags.

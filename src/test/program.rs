@@ -91,7 +91,7 @@ pub fn sweep(
     failures: &Path,
 ) -> Result<Vec<Outcome>, String> {
     let inside = std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
-    if let Some(file) = inside.chain([path.into()]).find(|file| stormglass_exec::Scenario::is_at(file)) {
+    if let Some(file) = inside.chain([path.into()]).find(|file| stormglass_programs::Scenario::is_at(file)) {
         let advice = "use `stormglass run`, or `stormglass_guest::Executable`";
         return Err(format!("{} is a scenario of executables, which `Test` does not run; {advice}", file.display()));
     }

@@ -158,8 +158,8 @@ fn every_dependency_is_used() {
     let packages = [
         "",
         "src/base/",
-        "src/cluster/",
-        "src/exec/",
+        "src/programs-kube/",
+        "src/programs/",
         "src/guest/",
         "src/kernel/",
         "src/kube/",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use stormglass_exec::{Coverage, Verdict};
+use stormglass_programs::{Coverage, Verdict};
 
 use super::{Judged, Named, Results, each};
 use crate::cache::report::ci;

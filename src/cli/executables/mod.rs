@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use stormglass_exec::{DockerScript, Executables, Outcome, Scenario, Verbosity, Verdict};
+use stormglass_programs::{DockerScript, Executables, Outcome, Scenario, Verbosity, Verdict};
 
 pub use self::many::merge;
 pub use self::script::write_script;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use stormglass_exec::{Executables, Outcome, Outputs, Scenario, Verbosity, Verdict};
+use stormglass_programs::{Executables, Outcome, Outputs, Scenario, Verbosity, Verdict};
 
 use super::{Named, Results};
 use crate::cache::report::page;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use stormglass_exec::{DockerScript, Scenario};
+use stormglass_programs::{DockerScript, Scenario};
 
 use super::{OnExecutables, require_platform};
 use crate::base::visible_line;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use stormglass_exec::shell::{END, Shell};
+use stormglass_programs::shell::{END, Shell};
 
 use super::input::Input;
 use super::session::Session;
@@ -73,7 +73,7 @@ pub struct Args {
 }
 
 pub(super) fn moment(text: &str) -> Result<Duration, String> {
-    if text == "end" { Ok(END) } else { stormglass_exec::parse_time(text) }
+    if text == "end" { Ok(END) } else { stormglass_programs::parse_time(text) }
 }
 
 /// Runs; gives the exit code.
@@ -88,7 +88,7 @@ pub fn run(args: &Args) -> u8 {
     }
 
     let path = PathBuf::from(scenario::resolve(&named));
-    let ended = if stormglass_exec::Scenario::is_at(&path) {
+    let ended = if stormglass_programs::Scenario::is_at(&path) {
         on_executables(&path, args)
     } else if args.host.is_some() {
         Err(format!("--host is for scenarios of executables, and {named} is none"))
@@ -103,12 +103,12 @@ fn on_executables(path: &Path, args: &Args) -> Ended {
     if args.trace.is_some() || args.engine != EngineKind::default() || args.upstream.directory()?.is_some() {
         return Err("--trace, --engine and --upstream do not apply to a shell on executables; leave them out".into());
     }
-    let scenario = stormglass_exec::Scenario::load(path)?;
+    let scenario = stormglass_programs::Scenario::load(path)?;
     let seed = args.seed.map(|seed| seed.0).or(scenario.seed).unwrap_or_default();
 
     let start = (args.at.unwrap_or(END), args.host.clone().unwrap_or_default());
     let shell = Shell::open(scenario, seed, start, executables::show)?;
-    executables::run(shell, Input::new(&args.command, stormglass_exec::shell::complete))
+    executables::run(shell, Input::new(&args.command, stormglass_programs::shell::complete))
 }
 
 /// Each jump is a new run. It has a thread of its own, since a thread's hash keys follow from the seed only in its first run.

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use stormglass_exec::shell::{Output, Shell};
+use stormglass_programs::shell::{Output, Shell};
 
 use super::input::Input;
 use crate::base::visible_line;

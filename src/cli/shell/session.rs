@@ -222,7 +222,9 @@ impl<'a> Session<'a> {
         let at = self.at?;
         match Vec::from_iter(text.trim_start_matches(':').split_whitespace())[..] {
             ["back"] => Some(Ok(at)),
-            ["back", time] => Some(stormglass_exec::parse_time(time).map(|time| now.elapsed().saturating_sub(time))),
+            ["back", time] => {
+                Some(stormglass_programs::parse_time(time).map(|time| now.elapsed().saturating_sub(time)))
+            }
             ["at", time] => Some(super::command::moment(time)),
             _ => None,
         }

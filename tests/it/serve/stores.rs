@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use stormglass::stack::ufs::{Expendable, Modes, Removal, Target, UfsError, UnderStore};
 use stormglass::stack::wire::{Attributes, MountInfo, MountOptions, UfsRef};
-use stormglass_serve::stores::AllStores;
+use stormglass_cache_serve::stores::AllStores;
 
 use crate::stores::table::Leader;
 

@@ -8,7 +8,7 @@ use super::code::Source;
 /// The table, and the two lists that give the order in which storms draw their own kinds.
 const ALLOWED: [(&str, &str); 3] = [
     ("src/lab/harness/step_kinds/table.rs", ""),
-    ("src/cluster/storm.rs", "const KINDS"),
+    ("src/programs-kube/storm.rs", "const KINDS"),
     ("src/cache/storm/losses.rs", "const DESTRUCTIVE"),
 ];
 
@@ -69,6 +69,6 @@ fn an_array_or_a_pattern_of_faults_is_found() {
         ("inject(\"kill\", name)", 0),
         ("#[cfg(test)]\nconst A: [&str; 2] = [\"kill\", \"freeze\"];", 0),
     ] {
-        assert_eq!(lists(&Source::new("src/exec/a.rs", text)).len(), count, "{text}");
+        assert_eq!(lists(&Source::new("src/programs/a.rs", text)).len(), count, "{text}");
     }
 }

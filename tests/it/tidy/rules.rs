@@ -61,19 +61,20 @@ const RT: &str = "src/rt/";
 const CACHE: &str = "src/cache/";
 
 /// Packages on top of the lab, which are no layers of the program.
-const APART: [&str; 6] = ["src/cluster/", "src/exec/", "src/guest/", "src/kernel/", "src/pods/", "src/serve/"];
+const APART: [&str; 6] =
+    ["src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/", "src/pods/", "src/cache-serve/"];
 
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
-    ("stormglass_lab::", &["src/lib.rs", "src/cluster/", "src/exec/", "src/guest/", "src/kernel/"]),
-    ("tokio::", &["src/rt/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/serve/"]),
+    ("stormglass_lab::", &["src/lib.rs", "src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/"]),
+    ("tokio::", &["src/rt/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/cache-serve/"]),
     ("openraft::", &["src/rt/rt/raft.rs", "src/stack/master/"]),
     ("opendal::", &["src/stack/ufs/"]),
     (
         "hyper::",
         &[
             "src/rt/rt/hyper_io.rs",
-            "src/cluster/plane/real/",
+            "src/programs-kube/plane/real/",
             "src/stack/ufs/",
             "src/lab/world/hdfs/",
             "src/lab/world/s3/",
@@ -82,13 +83,13 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/kube/client/",
             "src/kube/kubelet/server.rs",
             "src/kube/machine/http.rs",
-            "src/exec/workload/wire.rs",
-            "src/serve/status.rs",
+            "src/programs/workload/wire.rs",
+            "src/cache-serve/status.rs",
         ],
     ),
-    ("tracing_subscriber::", &["src/rt/rt/log.rs", "src/serve/process.rs", "src/cache/runner/start.rs"]),
+    ("tracing_subscriber::", &["src/rt/rt/log.rs", "src/cache-serve/process.rs", "src/cache/runner/start.rs"]),
     ("rand_xoshiro::", &["src/rt/base/seed.rs"]),
-    ("clap::", &["src/cli/", "src/kube/kubectl/", "src/serve/"]),
+    ("clap::", &["src/cli/", "src/kube/kubectl/", "src/cache-serve/"]),
     ("indicatif::", &["src/cli/"]),
     ("rustyline::", &["src/cli/shell/typist.rs"]),
     ("signal_hook::", &["src/cli/os.rs"]),
@@ -255,7 +256,7 @@ pub fn prints(source: &Source) -> Vec<Finding> {
         "src/lab/sim/tell.rs",
         "src/test/program.rs",
         "src/guest/tests/",
-        "src/exec/worker.rs",
+        "src/programs/worker.rs",
         "src/kernel/build.rs",
         "src/lab/build.rs",
     ];

@@ -1,6 +1,6 @@
 //! The faults of a live run: signals to masters and workers, and rules of the proxy. Every other one is skipped, with the reason.
 
-use stormglass_serve::child::Signal;
+use stormglass_cache_serve::child::Signal;
 
 use super::Live;
 use super::proxy::{self, CLIENTS};

@@ -20,7 +20,7 @@ mod proxy;
 use std::pin::pin;
 use std::sync::Arc;
 
-use stormglass_serve::process::Runtime;
+use stormglass_cache_serve::process::Runtime;
 
 use self::processes::{POLL, Processes};
 use super::{End, Runner, System};

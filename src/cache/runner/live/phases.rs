@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stormglass_serve::process::Runtime;
+use stormglass_cache_serve::process::Runtime;
 
 use super::Live;
 use super::processes::Processes;
@@ -37,7 +37,7 @@ impl<'a, 'r> Runner<'a, Live<'r>> {
         scenario: &'a Scenario,
         seed: Seed,
         progress: &'a mut dyn Progress,
-    ) -> stormglass_serve::Result<Self> {
+    ) -> stormglass_cache_serve::Result<Self> {
         let (processes, cluster) = runtime.block_on(Processes::new(scenario))?;
         let began = Instant::now();
 

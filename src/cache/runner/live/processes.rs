@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::sync::Arc;
 
-use stormglass_serve::child::Child;
-use stormglass_serve::config::{Address, Config, SERVER_FILE, Settings};
-use stormglass_serve::{Error, Result, status};
+use stormglass_cache_serve::child::Child;
+use stormglass_cache_serve::config::{Address, Config, SERVER_FILE, Settings};
+use stormglass_cache_serve::{Error, Result, status};
 
 use super::proxy::{CLIENTS, Network};
 use crate::base::{HostId, SimTime};

@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use send_wrapper::SendWrapper;
 use serde_json::Value;
-use stormglass_cluster::container::{Container, Placement, Unmounted, code_of};
 use stormglass_kernel::Executable;
 use stormglass_kernel::container::{Container as View, Mount, Source};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::lab::sim::{Reporter, Sim};
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Settings, Tail};
+use stormglass_programs_kube::container::{Container, Placement, Unmounted, code_of};
 
 use super::config::Properties;
 use super::door::Doors;

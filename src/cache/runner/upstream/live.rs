@@ -13,8 +13,8 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use stormglass_serve::child::{Signal as Real, send};
-use stormglass_serve::process::Runtime;
+use stormglass_cache_serve::child::{Signal as Real, send};
+use stormglass_cache_serve::process::Runtime;
 
 use super::config::{self, Commands, Properties, SHARED_FILES};
 use super::parts::Parts;

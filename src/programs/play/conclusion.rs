@@ -1,0 +1,160 @@
+//! Turns a run that has ended into its outcome.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use stormglass_kernel::linux::Kernel;
+use stormglass_lab::__private::driver::Canary;
+use stormglass_lab::__private::{FailureKind, masked};
+use stormglass_lab::base::SimTime;
+use stormglass_lab::session::{Answer, MISTAKE, Panic};
+use stormglass_programs_kube::Cluster;
+
+use super::calm::Calm;
+use super::{PANICKED, Play};
+use crate::operator_log::OperatorLog;
+use crate::replay::Replay;
+use crate::worker::Order;
+use crate::{Outcome, Verdict, evidence};
+
+impl Play<'_> {
+    /// Ends the run. `panic` is how it has failed.
+    pub fn conclude(&mut self, order: &Order, panic: Option<&Panic>) -> Outcome {
+        let seed = order.seed;
+        let has_harness_panicked = PANICKED.get();
+
+        if self.is_skipped {
+            return Outcome {
+                is_skipped: true,
+                booted: true,
+                ..Outcome::without_run(seed, Verdict::Pass, String::new())
+            };
+        }
+
+        let outages = self.outages();
+        let mut losses = Vec::new();
+        let mut is_out_of_time = false;
+        let mut has_history = false;
+        if let Ok(kernel) = Kernel::of(&self.session.sim) {
+            kernel.reports().show_unchecked();
+            has_history = kernel.reports().has_history();
+            losses = kernel.reports().losses();
+            is_out_of_time = kernel.has_run_out_of_time();
+        }
+
+        // It fails if the trace cannot be written.
+        let mut answer = match catch_unwind(AssertUnwindSafe(|| self.session.conclude(panic))) {
+            Ok(answer) => answer,
+            Err(why) => {
+                let why = why.downcast_ref::<String>().map_or("the run has no result", String::as_str);
+                return Outcome::without_run(seed, Verdict::BadInput, why.trim_start_matches(MISTAKE).into());
+            }
+        };
+        answer.warnings.extend(answer.machine.differences(&self.scenario.machine));
+        answer.warnings.extend(self.stage.role_warnings(&self.session.sim));
+        answer.warnings.extend(self.warnings_of_operator());
+        evidence::take_known_losses(&mut losses, &self.scenario.known, &mut answer);
+        let loss = evidence::loss(&losses, &self.session.sim.reporter().restores());
+        answer.add_notes(outages.lines().into_iter().chain(loss.clone()).collect());
+        if outages.moves() > 0 {
+            answer.counts.insert("failovers".into(), outages.moves());
+        }
+
+        // Real time has decided where its trace ends, so no other run has the same.
+        if is_out_of_time {
+            answer.trace_hash.clear();
+        }
+
+        let (verdict, mut message) = match (answer.failure_kind(), &answer.failure) {
+            (_, Some((_, message))) if has_harness_panicked => (Verdict::Crash, message.clone()),
+            (Some(FailureKind::Crash), Some((at, message))) => {
+                (Verdict::Crash, self.explain_crash(&answer, message, *at))
+            }
+            (Some(kind), Some((_, message))) => (kind.into(), message.trim_start_matches(MISTAKE).into()),
+            _ => {
+                evidence::complete(&mut answer, self.scenario, has_history);
+                match (self.why_vacuous(order, &mut answer), loss) {
+                    (Some(why), _) => (Verdict::Vacuous, why),
+                    (None, Some(loss)) => (Verdict::DataLoss, loss),
+                    (None, None) => (Verdict::Pass, String::new()),
+                }
+            }
+        };
+
+        if verdict == Verdict::Crash {
+            self.harm_at.set(Some(answer.ended));
+        }
+        if [Verdict::Crash, Verdict::LivenessViolation, Verdict::SafetyViolation].contains(&verdict) {
+            message.extend(self.log_around_fault());
+        }
+
+        let log = if verdict <= Verdict::DataLoss { Vec::new() } else { self.log.borrow().lines() };
+        let mut outcome =
+            Outcome { log, booted: self.booted, answer, outages, ..Outcome::without_run(seed, verdict, message) };
+        outcome.test_failure = self.test_failure.take();
+        outcome.lasting_troubles = self.lasting_troubles.take();
+        outcome.is_of_dependency = self.is_failure_of_dependency(&outcome);
+        outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
+
+        let has_wiped = order.is_canary && self.booted && self.fresh_disks.borrow().is_none();
+        let has_data_checks = has_history || !self.scenario.checks.is_empty();
+        if has_wiped && has_data_checks {
+            outcome.canary = Canary::of(verdict);
+        }
+        outcome
+    }
+
+    fn warnings_of_operator(&self) -> Vec<String> {
+        let refusals = self.stage.cluster().map(Cluster::activity).unwrap_or_default().refusals;
+        let mut warnings = Vec::from_iter(refusals.iter().map(ToString::to_string));
+
+        if let Calm::Known(calm) = &self.calm {
+            warnings.extend_from_slice(&calm.warnings);
+        }
+        warnings
+    }
+
+    /// What the pods that call the API have done since the start of the load.
+    pub(super) fn operator_log(&self) -> OperatorLog {
+        let operators = self.stage.cluster().map(Cluster::activity).unwrap_or_default().callers;
+        self.log
+            .borrow()
+            .operator_log
+            .as_ref()
+            .map(|operator_log| operator_log.of_hosts(&operators))
+            .unwrap_or_default()
+    }
+
+    fn log_around_fault(&self) -> Option<String> {
+        let Calm::Known(calm) = &self.calm else { return self.operator_log().beside(None, None) };
+        self.operator_log()
+            .beside(Some(&calm.operator_log), self.harm_at.get().map(|time| time.elapsed().as_secs_f64()))
+    }
+
+    /// A dependency that fails before any fault is set up wrongly, and that must fail the hunt.
+    fn is_failure_of_dependency(&self, outcome: &Outcome) -> bool {
+        let services = outcome.answer.failed_services();
+        let is_finding =
+            [Verdict::Crash, Verdict::LivenessViolation, Verdict::SafetyViolation].contains(&outcome.verdict);
+        let has_had_fault = self.booted && !self.session.sim.reporter().past_faults().is_empty();
+
+        is_finding && has_had_fault && self.scenario.are_all_dependencies(services)
+    }
+
+    fn explain_crash(&self, answer: &Answer, message: &str, at: SimTime) -> String {
+        let mut lines = vec![message.to_owned()];
+        for workload in self.stage.workloads.borrow().iter() {
+            lines.extend(workload.part_in_crash(message, at));
+        }
+        lines.extend(self.trace_of_crash(answer.failed_services(), at));
+        lines.join("\n  ")
+    }
+
+    fn why_vacuous(&self, order: &Order, answer: &mut Answer) -> Option<String> {
+        if let Some(why) = self.stage.failed_commands.borrow().first() {
+            return Some(masked(why).into());
+        }
+
+        let why_idle = order.must_act.judge(answer);
+        why_idle.or_else(|| answer.covered().missing().into_iter().next().filter(|_| self.is_only_run))
+    }
+}
