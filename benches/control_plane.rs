@@ -16,14 +16,14 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
-use stormglass::base::{Seed, SimTime};
-use stormglass::kube::apiserver::{ApiCounters, ApiServer, ApiServerConfig};
-use stormglass::kube::client::{Client, Informers};
-use stormglass::kube::controllers::{ControllerManagerConfig, manager};
-use stormglass::kube::kind::Kinds;
-use stormglass::kube::store::Selection;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::apiserver::{ApiCounters, ApiServer, ApiServerConfig};
+use stormglass_kube::client::{Client, Informers};
+use stormglass_kube::controllers::{ControllerManagerConfig, manager};
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::store::Selection;
+use stormglass_lab::base::{Seed, SimTime};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 #[path = "common/cpu_time.rs"]
 mod common;

@@ -14,12 +14,12 @@ use std::time::Duration;
 use common::CpuTime;
 use criterion::measurement::Measurement;
 use criterion::{BenchmarkId, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use stormglass::base::Seed;
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::progress::Silent;
-use stormglass::cache::runner::{Options, run};
-use stormglass::cache::scenario::Scenario;
-use stormglass::world::engine::EngineKind;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::progress::Silent;
+use stormglass_cache_sim::runner::{Options, run};
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_lab::base::Seed;
+use stormglass_lab::world::engine::EngineKind;
 use workload::{WRITE, scenario};
 
 #[path = "common/cpu_time.rs"]

@@ -12,12 +12,12 @@ use std::hint::black_box;
 
 use common::CpuTime;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use stormglass::base::Seed;
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::Outcome;
-use stormglass::cache::outcome::progress::Silent;
-use stormglass::cache::runner::{Options, run};
-use stormglass::cache::scenario::Scenario;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::outcome::progress::Silent;
+use stormglass_cache_sim::runner::{Options, run};
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_lab::base::Seed;
 use workload::{WRITE, scenario, scenario_with};
 
 #[path = "common/cpu_time.rs"]

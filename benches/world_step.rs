@@ -7,10 +7,10 @@ use std::hint::black_box;
 
 use common::CpuTime;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use stormglass::base::{Seed, SimTime};
-use stormglass::rt;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_lab::base::{Seed, SimTime};
+use stormglass_lab::rt;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 #[path = "common/cpu_time.rs"]
 mod common;
@@ -21,7 +21,7 @@ const PAIRS: u64 = 100;
 const PASSES: u64 = 500;
 
 fn nap(task: u64, n: u64) -> std::time::Duration {
-    std::time::Duration::from_micros(1_000 + stormglass::base::seed::mix(task << 32 | n) % 100_000)
+    std::time::Duration::from_micros(1_000 + stormglass_lab::base::seed::mix(task << 32 | n) % 100_000)
 }
 
 /// The same program on whichever backend runs it.

@@ -18,19 +18,9 @@
     allow(dead_code, reason = "the slow tests are plain functions without that feature")
 )]
 
-#[doc(hidden)]
-pub use stormglass_base::base;
-#[doc(hidden)]
-pub use stormglass_kube::kube;
 use stormglass_lab::__private::{driver, steps};
-use stormglass_lab::{erased, harness};
-#[doc(hidden)]
-pub use stormglass_lab::{rt, trace, world};
-#[doc(hidden)]
-pub use stormglass_stack::stack;
+use stormglass_lab::{base, erased, harness, rt, trace, world};
 
-#[doc(hidden)]
-pub mod cache;
 #[doc(hidden)]
 pub mod cli;
 mod test;

@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Failed, Trial};
-use stormglass::cache::outcome::Outcome;
-use stormglass::cache::report::snapshot::snapshot;
-use stormglass::cache::scenario::{ExpectedVerdict, Scenario, load};
-use stormglass::world::engine::EngineKind;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::report::snapshot::snapshot;
+use stormglass_cache_sim::scenario::{ExpectedVerdict, Scenario, load};
+use stormglass_lab::world::engine::EngineKind;
 
 /// Where what fails is kept, with a page for the browser.
 const FAILURES: &str = "target/failures";

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use criterion::Throughput;
 use criterion::measurement::{Measurement, ValueFormatter, WallTime};
-use stormglass::rt::alloc::Allocator;
+use stormglass_lab::rt::alloc::Allocator;
 
 /// The program's.
 #[global_allocator]

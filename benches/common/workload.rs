@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use stormglass::cache::scenario::{Scenario, load};
+use stormglass_cache_sim::scenario::{Scenario, load};
 
 /// Changes of the namespace: a `mkdir` is an entry of the journal, refused or not; a removal looks first what there is.
 pub const WRITE: &str = "{mkdir: 9, create: 0, rename: 0, delete: 1, list: 0, stat: 0, read: 0}";

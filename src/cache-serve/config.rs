@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use stormglass_cache::client::{ClientOptions, LeaderTimes};
+use stormglass_cache::wire::rpc::{Credentials, Role, secure};
 
 use crate::data_dir::{self, write_secret};
-use crate::stack::client::{ClientOptions, LeaderTimes};
-use crate::stack::wire::rpc::{Credentials, Role, secure};
 use crate::{Error, Result};
 
 /// For masters, workers and operators.

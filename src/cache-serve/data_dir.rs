@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use serde::{Deserialize, Serialize};
+use stormglass_cache::worker::store::blocks_dir;
 
-use crate::stack::worker::store::blocks_dir;
 use crate::{Error, Result};
 
 pub const IDENTITY: &str = "identity.json";

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use stormglass_cache::client::{FileSystemClient, OperatorCommand, Printed, run_words};
+use stormglass_cache::ufs::access::options_of;
+use stormglass_cache::ufs::writable;
+use stormglass_cache::wire::{MountInfo, MountOptions};
+
 use crate::config::Source;
-use crate::stack::client::{FileSystemClient, OperatorCommand, Printed, run_words};
-use crate::stack::ufs::access::options_of;
-use crate::stack::ufs::writable;
-use crate::stack::wire::{MountInfo, MountOptions};
 use crate::{Error, Result, known_stores, stores};
 
 /// How long a command looks for a leader before it begins.
@@ -45,7 +46,7 @@ impl Fs {
         let mut words: Vec<String> =
             ["alluxio", group].into_iter().map(str::to_owned).chain(rest.iter().cloned()).collect();
         OperatorCommand::parse(&words).map_err(|error| match error {
-            crate::stack::client::CommandError::Unknown { .. } => {
+            stormglass_cache::client::CommandError::Unknown { .. } => {
                 Error::Refused(format!("`{}` is no command; `stormglass fs --help` lists them", self.words[0]))
             }
             other => Error::Refused(other.to_string()),

@@ -4,8 +4,9 @@
 
 use std::path::Path;
 
+use stormglass_cache::worker::store::blocks_dir;
+
 use crate::data_dir::has_entries;
-use crate::stack::worker::store::blocks_dir;
 use crate::{Error, Result, known_stores};
 
 fn has_journal(master: &Path) -> bool {

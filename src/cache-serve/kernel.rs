@@ -15,14 +15,14 @@ use fuser::{
     Mode, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen,
     ReplyStatfs, ReplyWrite, Request, SecurityContext, TimeOrNow, WriteFlags,
 };
+use stormglass_cache::fuse::posix::{Kind, Owner, Posix, SetAttr, Stat};
+use stormglass_cache::fuse::{Errno, NodeId};
 use tokio::runtime::Handle;
 
 use crate::base::lock;
 use crate::caller::{self, Abandoned};
 use crate::rt::chan::SharedLock;
 use crate::rt::{Either, select2};
-use crate::stack::fuse::posix::{Kind, Owner, Posix, SetAttr, Stat};
-use crate::stack::fuse::{Errno, NodeId};
 
 /// How long the kernel keeps names and attributes: how late it may see what another mount did.
 const TTL: Duration = Duration::from_secs(1);

@@ -11,15 +11,15 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use stormglass_cache::client::FileSystemClient;
+use stormglass_cache::master::state::PERSISTENCE_DIR;
+use stormglass_cache::ufs::writable;
+use stormglass_cache::wire::master::Admin;
+use stormglass_cache::wire::{MountInfo, MountOptions};
 
 use crate::data_dir::{has_entries, write_secret};
 use crate::rt::chance;
 use crate::rt::time::Instant;
-use crate::stack::client::FileSystemClient;
-use crate::stack::master::state::PERSISTENCE_DIR;
-use crate::stack::ufs::writable;
-use crate::stack::wire::master::Admin;
-use crate::stack::wire::{MountInfo, MountOptions};
 use crate::{Error, Result};
 
 /// In the data directory.

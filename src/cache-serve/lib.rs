@@ -21,9 +21,7 @@
     allow(dead_code, reason = "only the mount uses some items, and here there is none")
 )]
 
-use stormglass_base::base;
-use stormglass_rt::rt;
-use stormglass_stack::stack;
+use stormglass_rt::{self as rt, base};
 
 #[cfg(target_os = "linux")]
 mod caller;

@@ -53,12 +53,12 @@ mod linux {
     use crate::rt::chan::SharedLock;
     use crate::rt::time::{Duration, Instant};
     use crate::rt::{Either, select2};
-    use crate::stack::client::FileSystemClient;
-    use crate::stack::fuse::posix::{Owner, Posix};
-    use crate::stack::fuse::{Fuse, FuseOptions};
-    use crate::stack::ufs::Stores;
     use crate::status::{self, Status};
     use crate::{Error, Result, data_dir};
+    use stormglass_cache::client::FileSystemClient;
+    use stormglass_cache::fuse::posix::{Owner, Posix};
+    use stormglass_cache::fuse::{Fuse, FuseOptions};
+    use stormglass_cache::ufs::Stores;
 
     /// How long the mount looks for a leader before it refuses to start.
     const FIND_LEADER: Duration = Duration::from_secs(30);

@@ -10,9 +10,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::OnceLock;
 
+use stormglass_cache::ufs::local::{Finding, Guard};
+
 use crate::config::SERVER_FILE;
 use crate::data_dir::IDENTITY;
-use crate::stack::ufs::local::{Finding, Guard};
 
 /// A larger file is not searched for the key.
 const CONFIG_BYTES_MAX: u64 = 16 << 10;

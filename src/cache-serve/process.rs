@@ -67,7 +67,7 @@ pub(crate) fn daemon(default_name: &str, on_parent_death: rustix::process::Signa
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_target(false);
     tracing::subscriber::set_global_default(tracing_subscriber::registry().with(lines).with(targets))
         .map_err(failed)?;
-    crate::stack::reserve::keep();
+    stormglass_cache::reserve::keep();
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print(panic);

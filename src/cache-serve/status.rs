@@ -10,14 +10,14 @@ use http::{Method, Response, StatusCode};
 use http_body_util::Full;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
+use stormglass_cache::observe::MasterFacts;
+use stormglass_cache::ufs::http::{Call, HttpClient, HttpError};
+use stormglass_cache::ufs::location::Location;
 
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::net::TcpListener;
 use crate::rt::task::spawn;
 use crate::rt::time::{Duration, sleep, timeout};
-use crate::stack::observe::MasterFacts;
-use crate::stack::ufs::http::{Call, HttpClient, HttpError};
-use crate::stack::ufs::location::Location;
 use crate::{Error, Result};
 
 /// How long a connection may last.

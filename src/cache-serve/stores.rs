@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use stormglass_stack::forward_to_store;
+use stormglass_cache::forward_to_store;
+use stormglass_cache::ufs::access::is_key;
+use stormglass_cache::ufs::local::LocalStore;
+use stormglass_cache::ufs::location::Location;
+use stormglass_cache::ufs::{
+    Dated, Stores, UfsEntry, UfsError, UfsFuture, UnderStore, WebOptions, WritableStore, writable,
+};
+use stormglass_cache::wire::{MountInfo, MountOptions, WriteType, property};
 
 use crate::base::{Secret, lock};
 use crate::private::{PrivateFiles, resolve};
-use crate::stack::ufs::access::is_key;
-use crate::stack::ufs::local::LocalStore;
-use crate::stack::ufs::location::Location;
-use crate::stack::ufs::{
-    Dated, Stores, UfsEntry, UfsError, UfsFuture, UnderStore, WebOptions, WritableStore, writable,
-};
-use crate::stack::wire::{MountInfo, MountOptions, WriteType, property};
 use crate::{Error, Result};
 
 /// Options, and the variables that Amazon's tools take them from.

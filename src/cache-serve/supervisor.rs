@@ -3,11 +3,12 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
+use stormglass_cache::ufs::http::HttpClient;
+
 use crate::child::Child;
 use crate::config::Address;
 use crate::rt::time::{Duration, Instant, sleep};
 use crate::rt::{Either, select2};
-use crate::stack::ufs::http::HttpClient;
 use crate::{Error, Result, mount, status};
 
 pub const POLL: Duration = Duration::from_millis(100);

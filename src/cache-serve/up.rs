@@ -3,6 +3,13 @@
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use stormglass_cache::client::FileSystemClient;
+use stormglass_cache::master::CONFLICT_MARK;
+use stormglass_cache::ufs::access::{check_written, options_of};
+use stormglass_cache::ufs::writable;
+use stormglass_cache::wire::master::{Admin, Change};
+use stormglass_cache::wire::{FsError, MountInfo};
+
 use crate::base::visible_line;
 use crate::config::{Address, CLIENT_FILE, Config, DATA, PORTS, SERVER_FILE, Settings};
 use crate::known_stores::{KnownStores, directory_of};
@@ -10,12 +17,6 @@ use crate::private::{self, is_beside_members, resolve};
 use crate::process::Stop;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 use crate::rt::{Either, select2};
-use crate::stack::client::FileSystemClient;
-use crate::stack::master::CONFLICT_MARK;
-use crate::stack::ufs::access::{check_written, options_of};
-use crate::stack::ufs::writable;
-use crate::stack::wire::master::{Admin, Change};
-use crate::stack::wire::{FsError, MountInfo};
 use crate::supervisor::{Cluster, Member, POLL, of_masters};
 use crate::{Error, Result, data_dir, journals, mount, stores};
 

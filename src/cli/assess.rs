@@ -5,20 +5,20 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::ArgPredicate::IsPresent;
 use clap::builder::{PossibleValue, PossibleValuesParser, RangedU64ValueParser};
+use stormglass_cache_sim::assess::{Choices, Failure, Limits, Manifests, Setup};
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::report::table::render;
+use stormglass_cache_sim::report::{assess as report, assess_page, ci, run};
+use stormglass_cache_sim::scenario::kubernetes::FluidVersion;
+use stormglass_cache_sim::scenario::{LoadError, Span};
+use stormglass_cache_sim::search::assess::{Request, Stopped, replace};
+use stormglass_cache_sim::search::moved::from_here;
+use stormglass_cache_sim::search::results::FailOn;
 
 use super::run::{Format, bar};
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{BAD_INPUT, UNWRITTEN, os, scenario, upstream};
-use crate::cache::assess::{Choices, Failure, Limits, Manifests, Setup};
-use crate::cache::oracle::Verdict;
-use crate::cache::report::table::render;
-use crate::cache::report::{assess as report, assess_page, ci, run};
-use crate::cache::scenario::kubernetes::FluidVersion;
-use crate::cache::scenario::{LoadError, Span};
-use crate::cache::search::assess::{Request, Stopped, replace};
-use crate::cache::search::moved::from_here;
-use crate::cache::search::results::FailOn;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\

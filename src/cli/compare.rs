@@ -1,6 +1,11 @@
 //! `stormglass compare`: the same seeds on every engine that this build has.
 
 use serde::Serialize;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::compare::{Comparison, Distribution, Opinion, distributions};
+use stormglass_cache_sim::report::engines::comparison;
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::children::{self, Trial};
 
 use super::os::{self, Surroundings};
 use super::run::Plain;
@@ -8,11 +13,6 @@ use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{BAD_INPUT, run, scenario};
 use crate::base::Seed;
-use crate::cache::oracle::Verdict;
-use crate::cache::outcome::compare::{Comparison, Distribution, Opinion, distributions};
-use crate::cache::report::engines::comparison;
-use crate::cache::scenario::Scenario;
-use crate::cache::search::children::{self, Trial};
 use crate::world::engine::EngineKind;
 
 /// Engines do not agree.

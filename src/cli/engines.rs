@@ -1,10 +1,10 @@
 //! `stormglass engines`: what the world can run on, and what each engine can do.
 
 use serde::Serialize;
+use stormglass_cache_sim::report::engines::capabilities;
 
 use super::os;
 use super::run::Plain;
-use crate::cache::report::engines::capabilities;
 use crate::world::engine::{EngineKind, Row};
 
 const EXAMPLES: &str = "\

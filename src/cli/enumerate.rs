@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use stormglass_planted::Bugs;
+
 use super::hunt::{self, Searching};
 use super::run::Format;
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::upstream;
 use crate::base::Seed;
-use crate::base::planted::Bugs;
 use crate::harness::search::shard::Shard;
 use crate::harness::value::Span;
 

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use stormglass_cache_sim::search::results;
+use stormglass_planted::Bugs;
 
 use super::run::Format;
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{os, run, system};
 use crate::base::Seed;
-use crate::base::planted::Bugs;
-use crate::cache::search::results;
 use crate::driver::{Enumeration, Event, Hunt, Record, Share, SystemUnderTest, Tolerance, counted};
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;

@@ -5,12 +5,13 @@
 
 use std::path::Path;
 
+use stormglass_cache_sim::report::wrap::wrap;
+use stormglass_cache_sim::scenario::load;
+use stormglass_cache_sim::search::source;
+
 use super::scenario::{FOLDER, known, stem};
 use super::{BAD_INPUT, os};
 use crate::base::visible;
-use crate::cache::report::wrap::wrap;
-use crate::cache::scenario::load;
-use crate::cache::search::source;
 
 const EXAMPLES: &str = "\
 Examples:

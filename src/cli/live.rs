@@ -8,15 +8,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use stormglass_cache_sim::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
+use stormglass_cache_sim::outcome::{Failover, Phase, Screen};
+use stormglass_cache_sim::report::chronicle::is_instant;
+use stormglass_cache_sim::report::{Paint, run::failover_line};
+use stormglass_cache_sim::scenario::Step;
 
 use super::os::Every;
 use super::progress::stamp;
 use crate::base::{Seed, SimTime, lock, visible_line};
-use crate::cache::outcome::progress::{FaultNews, HostState, Load, ProcessState, Progress};
-use crate::cache::outcome::{Failover, Phase, Screen};
-use crate::cache::report::chronicle::is_instant;
-use crate::cache::report::{Paint, run::failover_line};
-use crate::cache::scenario::Step;
 use crate::harness::inject::ledger::Cause;
 
 /// Lines of the log that are shown.

@@ -40,8 +40,8 @@ mod upstream;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use stormglass_cache_sim::search::children::UNWRITTEN;
 
-use crate::cache::search::children::UNWRITTEN;
 use crate::rt::platform;
 
 /// The program's allocator.
@@ -121,7 +121,7 @@ const BAD_INPUT: u8 = 2;
 
 /// Runs the program with the arguments of its process, and with scenarios that come with it.
 pub fn main_with(scenarios: &'static include_dir::Dir<'static>) -> ExitCode {
-    crate::cache::search::source::are(scenarios);
+    stormglass_cache_sim::search::source::are(scenarios);
     main()
 }
 
@@ -183,7 +183,7 @@ fn carry_out(command: Command) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::oracle::Verdict;
+    use stormglass_cache_sim::oracle::Verdict;
 
     #[test]
     fn the_arguments_are_consistent() {

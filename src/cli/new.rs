@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use stormglass_cache_sim::assess::{Choices, Manifests, Setup};
+use stormglass_cache_sim::scenario::documents::objects_in;
+use stormglass_cache_sim::scenario::kubernetes::FluidVersion;
+use stormglass_cache_sim::scenario::{LoadError, Span};
+use stormglass_cache_sim::search::moved::{from_here, saved_as};
+use stormglass_cache_sim::search::source;
+use stormglass_cache_sim::storm;
+
 use super::scenario::{self, FOLDER};
 use super::{BAD_INPUT, UNWRITTEN, assess, os};
-use crate::cache::assess::{Choices, Manifests, Setup};
-use crate::cache::scenario::documents::objects_in;
-use crate::cache::scenario::kubernetes::FluidVersion;
-use crate::cache::scenario::{LoadError, Span};
-use crate::cache::search::moved::{from_here, saved_as};
-use crate::cache::search::source;
-use crate::cache::storm;
 use crate::harness::search::failures::dashed;
 use crate::harness::search::files;
 

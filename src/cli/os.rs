@@ -17,12 +17,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
+use stormglass_cache_sim::report::Paint;
+use stormglass_cache_sim::search::children;
+pub use stormglass_cache_sim::search::program;
+pub use stormglass_cache_sim::search::source::read;
 
 use crate::base::{lock, visible};
-use crate::cache::report::Paint;
-use crate::cache::search::children;
-pub use crate::cache::search::program;
-pub use crate::cache::search::source::read;
 use crate::harness::search::child;
 pub use crate::harness::search::child::{Surroundings, cores};
 pub use crate::harness::search::files::{absolute, exists, remove, scratch};

@@ -2,16 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::report::table::{render, table};
+use stormglass_cache_sim::scenario::{Span, planted};
+use stormglass_cache_sim::search::planted::{Example, Request, Row, score};
+use stormglass_planted::Bugs;
+
 use super::cache::hunt::storms;
 use super::run::Plain;
 use super::timeout::Timeout;
 use super::{BAD_INPUT, os, run};
 use crate::base::Seed;
-use crate::base::planted::Bugs;
-use crate::cache::oracle::Verdict;
-use crate::cache::report::table::{render, table};
-use crate::cache::scenario::{Span, planted};
-use crate::cache::search::planted::{Example, Request, Row, score};
 use crate::driver::counted;
 use crate::harness::search::files;
 

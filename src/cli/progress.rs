@@ -2,12 +2,13 @@
 //!
 //! One line per change; the clock alone prints nothing.
 
+use stormglass_cache_sim::outcome::progress::{FaultNews, HostState, ProcessState, Progress};
+use stormglass_cache_sim::outcome::{Failover, Phase};
+use stormglass_cache_sim::report::run::failover_line;
+use stormglass_cache_sim::scenario::Step;
+
 use super::os;
 use crate::base::SimTime;
-use crate::cache::outcome::progress::{FaultNews, HostState, ProcessState, Progress};
-use crate::cache::outcome::{Failover, Phase};
-use crate::cache::report::run::failover_line;
-use crate::cache::scenario::Step;
 use crate::harness::inject::ledger::Cause;
 
 /// A [`Progress`] that writes lines to standard error.

@@ -1,18 +1,18 @@
 //! `stormglass up`, `serve`, `mount` and `fs`: the cache as real processes.
 
+use stormglass_cache::ufs::redact::Redactor;
+use stormglass_cache::ufs::writable;
+use stormglass_cache::wire::MountInfo;
 use stormglass_cache_serve::config::Init;
 pub use stormglass_cache_serve::fs::Fs;
 pub use stormglass_cache_serve::mount::Mount;
 use stormglass_cache_serve::servers::{ServeMaster, ServeWorker};
 use stormglass_cache_serve::up::Plan;
 use stormglass_cache_serve::{Result, process};
+use stormglass_cache_sim::assess::Manifests;
+use stormglass_cache_sim::deployment::cluster::quota;
 
 use super::{BAD_INPUT, os, scenario};
-use crate::cache::assess::Manifests;
-use crate::cache::deployment::cluster::quota;
-use crate::stack::ufs::redact::Redactor;
-use crate::stack::ufs::writable;
-use crate::stack::wire::MountInfo;
 
 const UP: &str = "\
 Starts three masters and a worker on loopback, and starts again any that dies. Ctrl-C unmounts, waits for uploads, and stops them.

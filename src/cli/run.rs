@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::runner;
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::children::{self, Trial};
+use stormglass_cache_sim::search::results::FailOn;
+use stormglass_planted::Bugs;
 
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{os, system};
 use crate::base::Seed;
-use crate::base::planted::Bugs;
-use crate::cache::oracle::Verdict;
-use crate::cache::outcome::Outcome;
-use crate::cache::runner;
-use crate::cache::scenario::Scenario;
-use crate::cache::search::children::{self, Trial};
-use crate::cache::search::results::FailOn;
 use crate::driver::Input;
 use crate::world::engine::EngineKind;
 

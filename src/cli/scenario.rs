@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use stormglass_cache_sim::scenario::{LoadError, Scenario, load, planted};
+use stormglass_cache_sim::search::source;
+pub use stormglass_cache_sim::search::source::{FOLDER, is_manifest};
+
 use super::os;
-use crate::cache::scenario::{LoadError, Scenario, load, planted};
-use crate::cache::search::source;
-pub use crate::cache::search::source::{FOLDER, is_manifest};
 use crate::driver::counted;
 use crate::world::engine::EngineKind;
 

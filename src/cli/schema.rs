@@ -1,8 +1,9 @@
 //! `stormglass schema`: the JSON Schema of scenario files, and what becomes of the fields of manifests.
 
+use stormglass_cache_sim::scenario::schema::schema;
+use stormglass_kube::kind::fields;
+
 use super::{BAD_INPUT, os};
-use crate::cache::scenario::schema::schema;
-use crate::kube::kind::fields;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -10,14 +10,14 @@ use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 
 use serde_json::json;
+use stormglass_cache_sim::outcome::progress::{Progress, Silent};
+use stormglass_cache_sim::runner::upstream::{self, Installation, Judged, Manner, Order, Ran, lack, refusal};
+use stormglass_cache_sim::scenario::{Scenario, load};
+use stormglass_cache_sim::search::source;
+use stormglass_cache_sim::search::warm::{self, Question, Reply};
 use stormglass_kernel::linux::{Kernel, leave_reaper_behind, release_core};
 
 use super::os;
-use crate::cache::outcome::progress::{Progress, Silent};
-use crate::cache::runner::upstream::{self, Installation, Judged, Manner, Order, Ran, lack, refusal};
-use crate::cache::scenario::{Scenario, load};
-use crate::cache::search::source;
-use crate::cache::search::warm::{self, Question, Reply};
 use crate::driver::Input;
 use crate::erased;
 use crate::rt::platform;

@@ -117,7 +117,7 @@ macro_rules! text_value {
 
         impl<'de> serde::Deserialize<'de> for $type {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                $crate::kube::quantity::from_text(deserializer, $expected)
+                $crate::quantity::from_text(deserializer, $expected)
             }
         }
 

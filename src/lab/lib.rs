@@ -150,7 +150,7 @@
 //! RNG of `std` are simulated, so the seed also determines the iteration order of hash maps.
 
 #[doc(inline)]
-pub use stormglass_rt::{base, rt, trace};
+pub use stormglass_rt::{self as rt, base, trace};
 
 mod names;
 
@@ -195,7 +195,7 @@ pub mod __private {
     pub use crate::sim::effects::{REMOUNT, TRIAL_RESTART};
     pub use crate::sim::enumerated::steps_of;
     pub use crate::sim::excuse::{Ended, Excuse};
-    pub use crate::sim::failure::{Evidence, Failure, FailureKind, Finding, note_void};
+    pub use crate::sim::failure::{Evidence, Failure, FailureKind, Finding};
     pub use crate::sim::gaps::{Gap, Gaps};
     pub use crate::sim::past::{PastFault, Restore};
     pub use crate::sim::pod_storm::ClusterStorm;

@@ -1,8 +1,8 @@
 //! Conditions on objects, as `kubectl wait` takes them.
 
 use serde_json::Value;
-use stormglass_kube::kube::kind::Kinds;
-use stormglass_kube::kube::kubectl::jsonpath;
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::kubectl::jsonpath;
 use stormglass_lab::Sim;
 
 use crate::Cluster;

@@ -9,7 +9,7 @@ use stormglass_kernel::Exit;
 use stormglass_kernel::container::Container as View;
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::settings::{Capture, Input, Settings, Tail};
-use stormglass_kube::kube::runtime::{ContainerSpec, ExecOutput};
+use stormglass_kube::runtime::{ContainerSpec, ExecOutput};
 use stormglass_lab::base::HostId;
 use stormglass_lab::sim::Reporter;
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use serde_json::Value;
 use stormglass_kernel::container::{Capabilities, Container as View, Identity, Names, Runtime};
 use stormglass_kernel::settings::{Input, Settings};
-use stormglass_kube::kube::runtime::ContainerSpec;
+use stormglass_kube::runtime::ContainerSpec;
 use stormglass_lab::base::HostId;
 use stormglass_lab::sim::Reporter;
 

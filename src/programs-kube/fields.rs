@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use stormglass_kube::kube::compiled::documents;
-use stormglass_kube::kube::kind::Kinds;
-use stormglass_kube::kube::kind::fields::{Place, judge_for};
+use stormglass_kube::compiled::documents;
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::kind::fields::{Place, judge_for};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::mistake;
 

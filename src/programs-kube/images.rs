@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_kernel::Exit;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
-use stormglass_kube::kube::runtime::ContainerSpec;
+use stormglass_kube::runtime::ContainerSpec;
 use stormglass_lab::Sim;
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::mistake;

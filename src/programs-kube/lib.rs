@@ -41,9 +41,9 @@ use std::time::Duration;
 
 use stormglass_kernel::Exit;
 use stormglass_kernel::settings::{Capture, Settings};
-pub use stormglass_kube::kube::compiled::documents;
-pub use stormglass_kube::kube::csi::disk::DISK_DRIVER;
-use stormglass_kube::kube::volume::cloud::{CloudTimes, MemoryCloud};
+pub use stormglass_kube::compiled::documents;
+pub use stormglass_kube::csi::disk::DISK_DRIVER;
+use stormglass_kube::volume::cloud::{CloudTimes, MemoryCloud};
 use stormglass_lab::Sim;
 use stormglass_lab::base::ProcessId;
 use stormglass_lab::sim::{Client, mistake};

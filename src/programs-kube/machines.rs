@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use stormglass_kernel::container::Peer;
 use stormglass_kernel::settings::Tail;
-use stormglass_kube::kube::runtime::{ContainerId, ContainerSpec, ExitReason, SandboxId, Signal};
-use stormglass_kube::kube::volume::cloud::MemoryCloud;
+use stormglass_kube::runtime::{ContainerId, ContainerSpec, ExitReason, SandboxId, Signal};
+use stormglass_kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
 use stormglass_lab::rt::select2;
 use stormglass_lab::world::disk::DiskId;

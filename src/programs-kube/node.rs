@@ -5,13 +5,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
 use stormglass_kernel::settings::Tail;
-use stormglass_kube::kube::csi::mount::is_within;
-use stormglass_kube::kube::kubelet::config::{KubeletConfig, NodeConfig};
-use stormglass_kube::kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
-use stormglass_kube::kube::runtime::{
+use stormglass_kube::csi::mount::is_within;
+use stormglass_kube::kubelet::config::{KubeletConfig, NodeConfig};
+use stormglass_kube::machine::{Base, Executor, Listed, Machine, MachineTimes, State};
+use stormglass_kube::runtime::{
     Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, HttpGet, PodId, RuntimeError, SandboxId, Signal,
 };
-use stormglass_kube::kube::volume::cloud::MemoryCloud;
+use stormglass_kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
 use stormglass_lab::base::lock;
 use stormglass_lab::rt::chan::{oneshot, watch};

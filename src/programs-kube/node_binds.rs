@@ -2,8 +2,8 @@
 //! `kube::machine::propagation`.
 
 use stormglass_kernel::container::{Bind, NodeBinds, Sharing};
-use stormglass_kube::kube::csi::mount::{FileSystem, MountTable, below, is_within};
-use stormglass_kube::kube::runtime::{ContainerMount, Propagation};
+use stormglass_kube::csi::mount::{FileSystem, MountTable, below, is_within};
+use stormglass_kube::runtime::{ContainerMount, Propagation};
 
 use crate::node::Node;
 use crate::node_files::ON_POD;

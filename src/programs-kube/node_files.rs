@@ -4,7 +4,7 @@
 
 use stormglass_kernel::container::volumes::{self as disks, OPEN_TO_ALL, SHARED_MEMORY};
 use stormglass_kernel::file_mode;
-use stormglass_kube::kube::csi::mount::{below, is_within};
+use stormglass_kube::csi::mount::{below, is_within};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::{FileKind, Files};

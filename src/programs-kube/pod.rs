@@ -10,11 +10,9 @@ use stormglass_kernel::Exit;
 use stormglass_kernel::container::{Container as View, Outages, Source, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::settings::{Settings, Tail};
-use stormglass_kube::kube::csi::mount::below;
-use stormglass_kube::kube::machine::{FUSE_DEVICE, NodeMounts};
-use stormglass_kube::kube::runtime::{
-    self, ContainerId, ContainerMount, ContainerSpec, ExecOutput, ExitReason, MountKind,
-};
+use stormglass_kube::csi::mount::below;
+use stormglass_kube::machine::{FUSE_DEVICE, NodeMounts};
+use stormglass_kube::runtime::{self, ContainerId, ContainerMount, ContainerSpec, ExecOutput, ExitReason, MountKind};
 use stormglass_lab::__private::{EndCause, Ended, Evidence, Excuse, Failure, FailureKind, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{HostId, ProcessId};

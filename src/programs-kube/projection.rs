@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 use stormglass_kernel::settings::absolute;
 use stormglass_kernel::{Image, runtime};
-use stormglass_kube::kube::kubelet::downward;
+use stormglass_kube::kubelet::downward;
 
 use crate::context::volume_group;
 use crate::plane::{Plane, list, text};

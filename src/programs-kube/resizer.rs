@@ -4,10 +4,10 @@
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use stormglass_kube::kube::client::{self, Patch};
-use stormglass_kube::kube::csi::disk::DISK_DRIVER;
-use stormglass_kube::kube::machine::plane::API;
-use stormglass_kube::kube::volume::matching::requested;
+use stormglass_kube::client::{self, Patch};
+use stormglass_kube::csi::disk::DISK_DRIVER;
+use stormglass_kube::machine::plane::API;
+use stormglass_kube::volume::matching::requested;
 use stormglass_lab::Sim;
 use stormglass_lab::sim::Client;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_kernel::Exit;
-use stormglass_kube::kube::runtime::ContainerSpec;
+use stormglass_kube::runtime::ContainerSpec;
 use stormglass_lab::rt::signal::terminated;
 use stormglass_lab::rt::time::sleep;
 

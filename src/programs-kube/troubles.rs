@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use stormglass_kube::kube::trouble::{Trouble, Troubles};
-use stormglass_kube::kube::volume::cloud::AttachFailure;
+use stormglass_kube::trouble::{Trouble, Troubles};
+use stormglass_kube::volume::cloud::AttachFailure;
 use stormglass_lab::__private::{Act, ApiAnswer, AttachAnswer};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;

@@ -9,8 +9,8 @@ use stormglass_kernel::container::volumes::{self as disks, OPEN_TO_ALL, SHARED_M
 use stormglass_kernel::container::{Mount, Source};
 use stormglass_kernel::runtime;
 use stormglass_kernel::settings::Settings;
-use stormglass_kube::kube::csi::mount::{FileSystem, below};
-use stormglass_kube::kube::runtime::{ContainerMount, MountKind};
+use stormglass_kube::csi::mount::{FileSystem, below};
+use stormglass_kube::runtime::{ContainerMount, MountKind};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::Files;

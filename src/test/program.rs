@@ -8,8 +8,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cache::oracle::Verdict;
-use crate::cache::outcome::Outcome;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
+
 use crate::harness::search::child::{self, Ended, Surroundings};
 
 const AS_PROGRAM: &str = "STORMGLASS_AS_PROGRAM";

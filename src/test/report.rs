@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::path::Path;
 
+use stormglass_cache_sim::outcome::signature::signature;
+use stormglass_cache_sim::outcome::{Outcome, shell_word};
+use stormglass_cache_sim::report::Paint;
+use stormglass_cache_sim::report::run::ending;
+
 use crate::base::visible;
-use crate::cache::outcome::signature::signature;
-use crate::cache::outcome::{Outcome, shell_word};
-use crate::cache::report::Paint;
-use crate::cache::report::run::ending;
 
 const PROGRAM: &str = "stormglass";
 

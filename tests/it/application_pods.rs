@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::Outcome;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
 
 use crate::cli::{stormglass, text};
 

@@ -5,33 +5,33 @@ use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::planted::{Bug, plant};
-use stormglass::base::{self, HostId, ProcessId, Seed, SimTime, lock};
-use stormglass::cache::oracle::history::{Content, Operation};
-use stormglass::cache::oracle::judge::ORACLES;
-use stormglass::cache::oracle::observation::{FinalTree, UfsVersion};
-use stormglass::cache::oracle::record::{RunRecord, Setup};
-use stormglass::cache::scenario::Workload;
-use stormglass::cache::scenario::value::Span;
-use stormglass::cache::scenario::world::SpanRange;
-use stormglass::cache::workload::{self, Load, LoadSpec, Recorder, scan};
-use stormglass::rt::time::{Duration, Instant};
-use stormglass::stack::client::{ClientOptions, FileSystemClient};
-use stormglass::stack::fuse::{Errno, Fuse, FuseOptions, NodeId};
-use stormglass::stack::master::raft::Peer;
-use stormglass::stack::master::{Master, MasterConfig, RaftTimes};
-use stormglass::stack::observe::Observer;
-use stormglass::stack::ufs::{WebOptions, WebStore};
-use stormglass::stack::wire::master::Change;
-use stormglass::stack::wire::{Medium, MountOptions, WorkerAddress};
-use stormglass::stack::worker::Worker;
-use stormglass::stack::worker::config::{Tuning, WorkerConfig};
-use stormglass::stack::worker::store::LevelConfig;
-use stormglass::stack::worker::store::plan::Level;
-use stormglass::world::disk::DiskConfig;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::web::{WebServer, WebTree};
+use stormglass_cache::client::{ClientOptions, FileSystemClient};
+use stormglass_cache::fuse::{Errno, Fuse, FuseOptions, NodeId};
+use stormglass_cache::master::raft::Peer;
+use stormglass_cache::master::{Master, MasterConfig, RaftTimes};
+use stormglass_cache::observe::Observer;
+use stormglass_cache::ufs::{WebOptions, WebStore};
+use stormglass_cache::wire::master::Change;
+use stormglass_cache::wire::{Medium, MountOptions, WorkerAddress};
+use stormglass_cache::worker::Worker;
+use stormglass_cache::worker::config::{Tuning, WorkerConfig};
+use stormglass_cache::worker::store::LevelConfig;
+use stormglass_cache::worker::store::plan::Level;
+use stormglass_cache_sim::oracle::history::{Content, Operation};
+use stormglass_cache_sim::oracle::judge::ORACLES;
+use stormglass_cache_sim::oracle::observation::{FinalTree, UfsVersion};
+use stormglass_cache_sim::oracle::record::{RunRecord, Setup};
+use stormglass_cache_sim::scenario::Workload;
+use stormglass_cache_sim::scenario::value::Span;
+use stormglass_cache_sim::scenario::world::SpanRange;
+use stormglass_cache_sim::workload::{self, Load, LoadSpec, Recorder, scan};
+use stormglass_lab::base::{self, HostId, ProcessId, Seed, SimTime, lock};
+use stormglass_lab::rt::time::{Duration, Instant};
+use stormglass_lab::world::disk::DiskConfig;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::web::{WebServer, WebTree};
+use stormglass_planted::{Bug, plant};
 
 const RPC: u16 = 26000;
 const JOURNAL: u16 = 26002;
@@ -285,7 +285,7 @@ fn posix_operations_do_what_linux_says() {
 #[test]
 fn a_file_of_the_under_store_is_read_through_then_cached_then_read_without_workers() {
     let mut cache = Cache::new(2);
-    async fn read(fuse: Fuse) -> (bool, stormglass::stack::fuse::DataCounters) {
+    async fn read(fuse: Fuse) -> (bool, stormglass_cache::fuse::DataCounters) {
         let node = fuse.node("/hbase/CHANGES.md").unwrap();
         let open = fuse.open(node, libc::O_RDONLY).await.unwrap();
         let data = fuse.read(open.handle, 60_000, 20_000).await.unwrap();

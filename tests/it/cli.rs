@@ -4,9 +4,9 @@ use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::Outcome;
-use stormglass::world::engine::EngineKind;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_lab::world::engine::EngineKind;
 
 /// The built program.
 pub fn program() -> Command {
@@ -117,7 +117,7 @@ fn every_scenario_in_the_folder_is_listed_and_sound() {
 
 #[test]
 fn the_manual_has_the_table_of_engines() {
-    let table = stormglass::cache::report::engines::capabilities();
+    let table = stormglass_cache_sim::report::engines::capabilities();
     let output = stormglass(&["engines"]);
     assert!(text(&output.stdout).starts_with(&table));
     let (manual, (table, _remarks)) =

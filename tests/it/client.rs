@@ -4,15 +4,15 @@ use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::{HostId, ProcessId, Seed, lock};
-use stormglass::rt::net::TcpListener;
-use stormglass::rt::time::{Duration, Instant};
-use stormglass::stack::client::{Audit, ClientOptions, FileSystemClient, Replied};
-use stormglass::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
-use stormglass::stack::wire::rpc::{Context, MasterProtocol, serve};
-use stormglass::stack::wire::{FsError, FsResult, OpId};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::client::{Audit, ClientOptions, FileSystemClient, Replied};
+use stormglass_cache::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest};
+use stormglass_cache::wire::rpc::{Context, MasterProtocol, serve};
+use stormglass_cache::wire::{FsError, FsResult, OpId};
+use stormglass_lab::base::{HostId, ProcessId, Seed, lock};
+use stormglass_lab::rt::net::TcpListener;
+use stormglass_lab::rt::time::{Duration, Instant};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 /// What a puppet says to `WhoLeads`, and to anything else.
 #[derive(Debug, Clone, PartialEq)]

@@ -13,8 +13,8 @@ mod table;
 
 use std::ops::Range;
 
-use stormglass::base::Seed;
-use stormglass::world::engine::EngineKind;
+use stormglass_lab::base::Seed;
+use stormglass_lab::world::engine::EngineKind;
 
 use self::stage::{in_world, on_kernel, plays_far};
 use self::table::{Shown, TABLE};

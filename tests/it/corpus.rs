@@ -6,8 +6,8 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stormglass::cache::outcome::{Outcome, Phase};
-use stormglass::cache::scenario::Span;
+use stormglass_cache_sim::outcome::{Outcome, Phase};
+use stormglass_cache_sim::scenario::Span;
 
 use crate::cli::{stormglass, text, variant};
 

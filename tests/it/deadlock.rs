@@ -4,19 +4,19 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use stormglass::base::{Seed, SimTime};
-use stormglass::cache::oracle::judge::judge;
-use stormglass::cache::oracle::{RunRecord, Verdict, Violation};
-use stormglass::cache::workload::Recorder;
-use stormglass::rt::backend::world_now;
-use stormglass::rt::chan::Mutex;
-use stormglass::rt::net::{TcpListener, TcpStream};
-use stormglass::rt::task;
-use stormglass::stack::wire::OpId;
-use stormglass::stack::wire::master::{MasterAnswer, MasterReply, MasterRequest};
-use stormglass::world::engine::Stop;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::wire::OpId;
+use stormglass_cache::wire::master::{MasterAnswer, MasterReply, MasterRequest};
+use stormglass_cache_sim::oracle::judge::judge;
+use stormglass_cache_sim::oracle::{RunRecord, Verdict, Violation};
+use stormglass_cache_sim::workload::Recorder;
+use stormglass_lab::base::{Seed, SimTime};
+use stormglass_lab::rt::backend::world_now;
+use stormglass_lab::rt::chan::Mutex;
+use stormglass_lab::rt::net::{TcpListener, TcpStream};
+use stormglass_lab::rt::task;
+use stormglass_lab::world::engine::Stop;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Answers requests one at a time, and asks the other server before it answers one with `hops` left.

@@ -5,9 +5,9 @@ mod stores;
 
 use std::fs;
 
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::Outcome;
-use stormglass::cache::outcome::signature::signature;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::outcome::signature::signature;
 
 use crate::cli::{stormglass, text, typed};
 use crate::wide::sample;
@@ -255,7 +255,7 @@ fn a_plan_with_an_upgrade_moves_to_the_newest_protocol_with_its_last_master() {
 #[test]
 fn the_released_types_hold_a_whole_plan() {
     let written = include_str!("detection/plan-2.yaml");
-    let spec: stormglass::cache::scenario::Spec = serde_saphyr::from_str(written).unwrap();
+    let spec: stormglass_cache_sim::scenario::Spec = serde_saphyr::from_str(written).unwrap();
     let again = serde_json::json!(spec);
 
     let written: serde_json::Value = serde_saphyr::from_str(written).unwrap();

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use stormglass::cache::scenario::load;
+use stormglass_cache_sim::scenario::load;
 
 mod generated;
 

@@ -21,15 +21,15 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::{HostId, Seed, SimTime, lock};
-use stormglass::rt::net::{TcpListener, TcpStream};
-use stormglass::rt::task::spawn;
-use stormglass::rt::time::sleep;
-use stormglass::rt::{Either, chan, chance, select2};
-use stormglass::stack::wire::rpc::{Channel, Context, Protocol, serve};
-use stormglass::trace::Digest;
-use stormglass::world::engine::{EngineKind, Plan, build};
-use stormglass::world::lab::Lab;
+use stormglass_cache::wire::rpc::{Channel, Context, Protocol, serve};
+use stormglass_lab::base::{HostId, Seed, SimTime, lock};
+use stormglass_lab::rt::net::{TcpListener, TcpStream};
+use stormglass_lab::rt::task::spawn;
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::rt::{Either, chan, chance, select2};
+use stormglass_lab::trace::Digest;
+use stormglass_lab::world::engine::{EngineKind, Plan, build};
+use stormglass_lab::world::lab::Lab;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const FAR: &str = "10.0.0.2:700";

@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test reads what the program wrote")]
 
 use serde_json::{Value, json};
-use stormglass::cache::scenario::Step;
+use stormglass_cache_sim::scenario::Step;
 
 use crate::cli::{stormglass, text};
 

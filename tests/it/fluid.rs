@@ -16,14 +16,14 @@ use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Secret, Service};
 use kube::core::params::{DeleteParams, ListParams};
 use serde_json::json;
-use stormglass::base::lock;
-use stormglass::kube::client::Patch;
-use stormglass::kube::fluid::api::{
+use stormglass_kube::client::Patch;
+use stormglass_kube::fluid::api::{
     AlluxioRuntime, CALCULATING, Dataset, DatasetPhase, GooseFsRuntime, JindoRuntime, RuntimePhase,
 };
-use stormglass::kube::fluid::probe::Reads;
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::fluid::probe::Reads;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::sleep;
 
 use stage::{SECOND, hbase, object, of_the_document, row, tell};
 

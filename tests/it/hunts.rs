@@ -5,8 +5,8 @@
 use std::fs;
 use std::process::Output;
 
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::record::Record;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::record::Record;
 
 use crate::cli::{program, stormglass, text, variant};
 use crate::corpus::short_storm;

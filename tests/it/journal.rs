@@ -9,12 +9,12 @@ use std::future::Future;
 use std::sync::{Arc, Mutex};
 
 use proptest::prelude::*;
-use stormglass::base::{HostId, Seed, lock};
-use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::journal::{Batch, Journal, JournalConfig, JournalError, Slot, SnapshotMeta, SnapshotStore};
-use stormglass::world::disk::{ByStream, DiskConfig, DiskFault, DiskId, FileSystem, Odds, Oldest, Pages, Timing};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::journal::{Batch, Journal, JournalConfig, JournalError, Slot, SnapshotMeta, SnapshotStore};
+use stormglass_lab::base::{HostId, Seed, lock};
+use stormglass_lab::rt::time::{Duration, sleep};
+use stormglass_lab::world::disk::{ByStream, DiskConfig, DiskFault, DiskId, FileSystem, Odds, Oldest, Pages, Timing};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 const JOURNAL: &str = "/master/journal";
 const SNAPSHOTS: &str = "/master/snapshots";

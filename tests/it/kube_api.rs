@@ -14,18 +14,18 @@ use k8s_openapi::api::core::v1::{ConfigMap, Event, Node, Pod};
 use kube::core::WatchEvent;
 use kube::core::params::{DeleteParams, ListParams, WatchParams};
 use serde_json::json;
-use stormglass::base::{HostId, Seed, lock};
-use stormglass::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass::kube::client::{
+use stormglass_kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::client::{
     Client, Election, ElectionConfig, EventRecorder, EventType, Informer, InformerEvent, MutationCache, Patch,
 };
-use stormglass::kube::kind::{Kinds, ObjectKey};
-use stormglass::kube::kubectl::Kubectl;
-use stormglass::kube::store::{Part, Patch as StorePatch, Validation};
-use stormglass::rt::time::{Instant, sleep, timeout};
-use stormglass::world::engine::SynPolicy;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::kind::{Kinds, ObjectKey};
+use stormglass_kube::kubectl::Kubectl;
+use stormglass_kube::store::{Part, Patch as StorePatch, Validation};
+use stormglass_lab::base::{HostId, Seed, lock};
+use stormglass_lab::rt::time::{Instant, sleep, timeout};
+use stormglass_lab::world::engine::SynPolicy;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 const API: &str = "apiserver:6443";
 
@@ -169,7 +169,7 @@ fn an_informer_outlives_its_server() {
         bench.server.with_store(|store| {
             let kind = store.kinds().by_word("cm").unwrap();
             let value = json!({"metadata": {"name": name}});
-            store.create(kind, "default", value, Default::default(), stormglass::kube::clock::now()).unwrap();
+            store.create(kind, "default", value, Default::default(), stormglass_kube::clock::now()).unwrap();
         });
     };
     after(5);

@@ -19,15 +19,15 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Node, Pod, Service};
 use kube::core::params::DeleteParams;
 use serde_json::{Value, json};
-use stormglass::base::{HostId, Seed, lock};
-use stormglass::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass::kube::client::{Client, Informer, InformerEvent, Informers, Patch};
-use stormglass::kube::controllers::endpoints::{DnsSink, dns};
-use stormglass::kube::controllers::{ControllerManagerConfig, manager};
-use stormglass::kube::kind::{ApiObject, Kinds};
-use stormglass::rt::time::wall;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::client::{Client, Informer, InformerEvent, Informers, Patch};
+use stormglass_kube::controllers::endpoints::{DnsSink, dns};
+use stormglass_kube::controllers::{ControllerManagerConfig, manager};
+use stormglass_kube::kind::{ApiObject, Kinds};
+use stormglass_lab::base::{HostId, Seed, lock};
+use stormglass_lab::rt::time::wall;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 const API: &str = "control:6443";
 

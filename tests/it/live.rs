@@ -7,11 +7,11 @@ mod group;
 
 use std::future::Future;
 
-use stormglass::base::Content;
-use stormglass::rt::time::{Duration, Instant, interval, timeout};
-use stormglass::stack::client::{Leader, run_line};
-use stormglass::stack::fuse::Fuse;
-use stormglass::stack::wire::{FileInfo, FsResult};
+use stormglass_cache::client::{Leader, run_line};
+use stormglass_cache::fuse::Fuse;
+use stormglass_cache::wire::{FileInfo, FsResult};
+use stormglass_lab::base::Content;
+use stormglass_lab::rt::time::{Duration, Instant, interval, timeout};
 
 use self::group::{BLOCK, BUDGET, Group, MASTERS, plays_part};
 

@@ -10,15 +10,15 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::testing::{blank_ent, log_id};
 use openraft::{RaftLogReader as _, type_config::TypeConfigExt as _};
-use stormglass::base::{HostId, Seed, lock};
-use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::journal::{JournalConfig, SnapshotStore};
-use stormglass::stack::master::raft::{LogStore, Machine, TypeConfig};
-use stormglass::stack::observe::Observer;
-use stormglass::world::disk::{DiskConfig, DiskFault, DiskId, Odds, Pages};
-use stormglass::world::engine::Stop;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::journal::{JournalConfig, SnapshotStore};
+use stormglass_cache::master::raft::{LogStore, Machine, TypeConfig};
+use stormglass_cache::observe::Observer;
+use stormglass_lab::base::{HostId, Seed, lock};
+use stormglass_lab::rt::time::{Duration, sleep};
+use stormglass_lab::world::disk::{DiskConfig, DiskFault, DiskId, Odds, Pages};
+use stormglass_lab::world::engine::Stop;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 type Vote = openraft::alias::VoteOf<TypeConfig>;
 
@@ -72,7 +72,7 @@ fn flushed() -> (IOFlushed<TypeConfig>, impl Future<Output = bool> + Send) {
 
 /// Appends, votes, truncates and purges by chance until it is stopped; keeps what was acknowledged.
 async fn churn(acked: Arc<Mutex<Acked>>) {
-    let mut chance = stormglass::rt::chance::stream("churn");
+    let mut chance = stormglass_lab::rt::chance::stream("churn");
     let (mut log, _) = LogStore::open(DIR, JournalConfig { segment_bytes: 4000 }).await.unwrap();
     let (mut next, mut term) = (0, 1);
     loop {
@@ -162,7 +162,7 @@ fn appends_that_wait_share_one_sync() {
     let time = taken.clone();
     run(&lab, host, async move {
         let (mut log, _) = LogStore::open(DIR, JournalConfig::default()).await.unwrap();
-        let start = stormglass::rt::time::Instant::now();
+        let start = stormglass_lab::rt::time::Instant::now();
         let mut waiting = Vec::new();
         for index in 0..100 {
             let (callback, done) = flushed();

@@ -7,15 +7,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use stormglass::base::{Content, HostId, Secret, Seed, lock};
-use stormglass::rt::interpose;
-use stormglass::stack::ufs::{Expendable, Stores, UfsError, UnderStore, WebOptions};
-use stormglass::stack::wire::{MountInfo, MountOptions};
-use stormglass::world::engine::Clock;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::s3::{Bucket, S3Faults, S3Server};
-use stormglass::world::web::Ratio;
+use stormglass_cache::ufs::{Expendable, Stores, UfsError, UnderStore, WebOptions};
+use stormglass_cache::wire::{MountInfo, MountOptions};
+use stormglass_lab::base::{Content, HostId, Secret, Seed, lock};
+use stormglass_lab::rt::interpose;
+use stormglass_lab::world::engine::Clock;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::s3::{Bucket, S3Faults, S3Server};
+use stormglass_lab::world::web::Ratio;
 
 use crate::stores::table::Leader;
 
@@ -163,7 +163,7 @@ fn what_is_written_is_read_back_and_renamed_and_removed() {
         leader.relocate("oss://data/d/new/big", "oss://data/d/CHANGES.md").await.unwrap();
         assert_eq!(store.stat("oss://data/d/CHANGES.md").await.unwrap().length, 20_000_000);
         let names =
-            |entries: Vec<stormglass::stack::ufs::UfsEntry>| entries.into_iter().map(|e| e.name).collect::<Vec<_>>();
+            |entries: Vec<stormglass_cache::ufs::UfsEntry>| entries.into_iter().map(|e| e.name).collect::<Vec<_>>();
         assert_eq!(names(store.list("oss://data/d/new/").await.unwrap()), ["none", "small"]);
         for name in ["new/none", "new/small", "sub/deep"] {
             leader.remove(&format!("oss://data/d/{name}")).await.unwrap();
@@ -372,7 +372,7 @@ fn a_delete_spares_an_object_that_is_replaced_while_it_is_under_way() {
 
         // After the object was asked for, and before the delete arrives.
         let replace = async {
-            stormglass::rt::time::sleep(delay * 3 / 2).await;
+            stormglass_lab::rt::time::sleep(delay * 3 / 2).await;
             server.with_bucket("data", |bucket| _ = bucket.put("d/sub/deep", "newer".into(), 1_618_864_999));
         };
         futures_util::future::join(leader(&store).await.remove_version(version), replace).await.0.unwrap();

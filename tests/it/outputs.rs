@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use stormglass::stack::ufs::redact;
+use stormglass_cache::ufs::redact;
 
 use crate::cli::{program, text};
 

@@ -3,10 +3,10 @@
 
 use std::process::Command;
 
-use stormglass::base::{Seed, SimTime};
-use stormglass::rt::{errno, net, time};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_lab::base::{Seed, SimTime};
+use stormglass_lab::rt::{errno, net, time};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 use crate::cli::{program, text};
 

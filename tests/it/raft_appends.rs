@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex};
 use futures_util::stream::{StreamExt, unfold};
 use openraft::raft::AppendEntriesRequest;
 use openraft::testing::{blank_ent, log_id};
-use stormglass::base::{Seed, lock};
-use stormglass::rt::time::{Duration, Instant, sleep_until};
-use stormglass::stack::master::raft::TypeConfig;
-use stormglass::stack::master::raft::appends::commits_along;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::master::raft::TypeConfig;
+use stormglass_cache::master::raft::appends::commits_along;
+use stormglass_lab::base::{Seed, lock};
+use stormglass_lab::rt::time::{Duration, Instant, sleep_until};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 

@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use stormglass::cache::oracle::{Reason, Verdict, Violation};
-use stormglass::cache::outcome::Outcome;
+use stormglass_cache_sim::oracle::{Reason, Verdict, Violation};
+use stormglass_cache_sim::outcome::Outcome;
 
 use crate::cli::{stormglass, text};
 

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::lock;
-use stormglass::rt::net::{self, OwnedReadHalf, OwnedWriteHalf, TcpListener, TcpStream};
-use stormglass::rt::task::Scope;
-use stormglass::rt::time::sleep;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::net::{self, OwnedReadHalf, OwnedWriteHalf, TcpListener, TcpStream};
+use stormglass_lab::rt::task::Scope;
+use stormglass_lab::rt::time::sleep;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The API server.

@@ -3,9 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "these tests write scenarios")]
 
 use serde_json::Value;
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::oracle::coverage::RestoredFiles;
-use stormglass::cache::outcome::Outcome;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::oracle::coverage::RestoredFiles;
+use stormglass_cache_sim::outcome::Outcome;
 
 use crate::cli::{program, text};
 

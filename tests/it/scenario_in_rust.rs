@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::process::Command;
 
-use stormglass::base::{Seed, SimTime};
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::outcome::progress::{HostState, Progress};
-use stormglass::cache::outcome::{Failover, Phase};
-use stormglass::cache::runner::{self, Options};
-use stormglass::cache::scenario::{Scenario, load};
-use stormglass::rt::time::Duration;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::progress::{HostState, Progress};
+use stormglass_cache_sim::outcome::{Failover, Phase};
+use stormglass_cache_sim::runner::{self, Options};
+use stormglass_cache_sim::scenario::{Scenario, load};
+use stormglass_lab::base::{Seed, SimTime};
+use stormglass_lab::rt::time::Duration;
 
 const ROUNDS: usize = 3;
 

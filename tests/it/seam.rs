@@ -1,13 +1,13 @@
 //! openraft's own conformance suite for runtimes, on the seam inside a world.
 
 use openraft::testing::runtime::Suite;
-use stormglass::base::{Seed, SimTime, lock};
-use stormglass::rt::backend::search;
-use stormglass::rt::net::lookup_host;
-use stormglass::rt::raft::Seam;
-use stormglass::rt::time::Duration;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_lab::base::{Seed, SimTime, lock};
+use stormglass_lab::rt::backend::search;
+use stormglass_lab::rt::net::lookup_host;
+use stormglass_lab::rt::raft::Seam;
+use stormglass_lab::rt::time::Duration;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 type S = Suite<Seam>;
 
@@ -75,8 +75,8 @@ fn the_seam_passes_openrafts_suite_in_a_world() {
 #[expect(clippy::disallowed_methods, reason = "the test is a library that asks the system")]
 fn a_library_that_asks_the_system_is_answered_by_the_world() {
     use rand::TryRng;
-    use stormglass::rt::interpose;
-    use stormglass::rt::time::sleep;
+    use stormglass_lab::rt::interpose;
+    use stormglass_lab::rt::time::sleep;
     let ask = || {
         let lab = Lab::new(Seed(1), Glass::plain(Seed(1)));
         let host = lab.world.add_host("a", [10, 0, 0, 1].into());
@@ -86,7 +86,7 @@ fn a_library_that_asks_the_system_is_answered_by_the_world() {
         let program = async move {
             sleep(Duration::from_secs(1_000)).await;
             let wall = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-            assert_eq!(wall, stormglass::rt::time::wall());
+            assert_eq!(wall, stormglass_lab::rt::time::wall());
             let mut bytes = [0; 16];
             rand::rngs::SysRng.try_fill_bytes(&mut bytes).unwrap();
             lock(&tell).push(bytes);

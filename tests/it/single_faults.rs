@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use stormglass::cache::oracle::Verdict;
-use stormglass::cache::oracle::coverage::{Loss, LossKind};
-use stormglass::cache::outcome::Outcome;
-use stormglass::cache::scenario::Fault;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::oracle::coverage::{Loss, LossKind};
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::scenario::Fault;
 use stormglass_lab::harness::inject::kinds::REGISTRY;
 
 use super::cli::program;

@@ -17,28 +17,28 @@ use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::planted::{Bug, plant};
-use stormglass::base::{Content, HostId, ProcessId, Secret, Seed, lock};
-use stormglass::rt::fs;
-use stormglass::rt::time::Duration;
-use stormglass::stack::client::{ClientOptions, FileSystemClient};
-use stormglass::stack::fuse::{Errno, Fuse, FuseOptions, NodeId};
-use stormglass::stack::master::raft::Peer;
-use stormglass::stack::master::{Master, MasterConfig};
-use stormglass::stack::observe::Observer;
-use stormglass::stack::ufs::local::LocalStore;
-use stormglass::stack::ufs::{Stores, WebOptions};
-use stormglass::stack::wire::master::Change;
-use stormglass::stack::wire::{FsError, Medium, MountOptions, WorkerAddress, WriteType};
-use stormglass::stack::worker::Worker;
-use stormglass::stack::worker::config::{Tuning, WorkerConfig};
-use stormglass::stack::worker::store::LevelConfig;
-use stormglass::stack::worker::store::plan::Level;
-use stormglass::world::disk::{DiskConfig, DiskId, FileSystem};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::s3::{Bucket, S3Faults, S3Server};
-use stormglass::world::web::Ratio;
+use stormglass_cache::client::{ClientOptions, FileSystemClient};
+use stormglass_cache::fuse::{Errno, Fuse, FuseOptions, NodeId};
+use stormglass_cache::master::raft::Peer;
+use stormglass_cache::master::{Master, MasterConfig};
+use stormglass_cache::observe::Observer;
+use stormglass_cache::ufs::local::LocalStore;
+use stormglass_cache::ufs::{Stores, WebOptions};
+use stormglass_cache::wire::master::Change;
+use stormglass_cache::wire::{FsError, Medium, MountOptions, WorkerAddress, WriteType};
+use stormglass_cache::worker::Worker;
+use stormglass_cache::worker::config::{Tuning, WorkerConfig};
+use stormglass_cache::worker::store::LevelConfig;
+use stormglass_cache::worker::store::plan::Level;
+use stormglass_lab::base::{Content, HostId, ProcessId, Secret, Seed, lock};
+use stormglass_lab::rt::fs;
+use stormglass_lab::rt::time::Duration;
+use stormglass_lab::world::disk::{DiskConfig, DiskId, FileSystem};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::s3::{Bucket, S3Faults, S3Server};
+use stormglass_lab::world::web::Ratio;
+use stormglass_planted::{Bug, plant};
 
 const ID: &str = "AN-ACCESS-KEY-ID";
 const KEY: &str = "a-secret-access-key";
@@ -511,11 +511,11 @@ fn a_delete_that_has_reached_the_bucket_outlives_its_client() {
         store.set_faults(S3Faults { lose_answer: Ratio { num: 1, den: 1 }, ..S3Faults::default() });
         let gone = async {
             while store.with_bucket("data", |bucket| bucket.get("d/a.bin").is_some()) {
-                stormglass::rt::time::sleep(Duration::from_micros(100)).await;
+                stormglass_lab::rt::time::sleep(Duration::from_micros(100)).await;
             }
         };
         let delete = Change::Delete { path: "/a.bin".into(), recursive: false };
-        stormglass::rt::select2(gone, fuse.client().change(delete, fuse.client().deadline())).await;
+        stormglass_lab::rt::select2(gone, fuse.client().change(delete, fuse.client().deadline())).await;
         store.set_faults(S3Faults::default());
     });
     jindo.run_for(Duration::from_secs(30));

@@ -7,13 +7,13 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::{Secret, Seed, lock};
-use stormglass::rt::backend::BoxFuture;
-use stormglass::stack::ufs::{Stores, UnderStore, WebOptions};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::s3::S3Server;
-use stormglass::world::web::{WebServer, WebTree};
+use stormglass_cache::ufs::{Stores, UnderStore, WebOptions};
+use stormglass_lab::base::{Secret, Seed, lock};
+use stormglass_lab::rt::backend::BoxFuture;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::s3::S3Server;
+use stormglass_lab::world::web::{WebServer, WebTree};
 
 use self::table::{Failed, mount};
 

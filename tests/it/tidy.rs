@@ -79,13 +79,14 @@ fn ten_durations_decide_a_storm() {
         RESTART_AFTER ROLLBACK_TAKES SLOW_STORE KUBECTL_WITHIN \
         WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
         ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";
-    let paths = ["src/cache/oracle", "src/cache/runner", "src/cache/workload"].into_iter().flat_map(walk);
+    let paths = ["src/cache-sim/oracle", "src/cache-sim/runner", "src/cache-sim/workload"].into_iter().flat_map(walk);
     // A live run has no simulated clock, and is no storm. Real Alluxio has timers of its own.
-    let paths = paths
-        .filter(|path| !path.starts_with("src/cache/runner/live/") && !path.starts_with("src/cache/runner/upstream/"));
+    let paths = paths.filter(|path| {
+        !path.starts_with("src/cache-sim/runner/live/") && !path.starts_with("src/cache-sim/runner/upstream/")
+    });
     // A run replaces the default bounds in `record.rs`.
     for path in paths.filter(|path| {
-        !path.contains("test") && !path.ends_with("generated.rs") && path != "src/cache/oracle/record.rs"
+        !path.contains("test") && !path.ends_with("generated.rs") && path != "src/cache-sim/oracle/record.rs"
     }) {
         let text = std::fs::read_to_string(&path).unwrap();
         let literal = |line: &&str| {
@@ -98,14 +99,26 @@ fn ten_durations_decide_a_storm() {
         let listed = |line: &&str| others.split(' ').any(|name| line.contains(&format!("const {name}:")));
         let found: Vec<_> =
             text.split("mod tests {").next().unwrap().lines().filter(literal).filter(|line| !listed(line)).collect();
-        let most = if path == "src/cache/oracle/deadlines.rs" { 10 } else { 0 };
-        assert!(found.len() <= most, "{path}: use a duration of src/cache/oracle/deadlines.rs in {found:?}");
+        let most = if path == "src/cache-sim/oracle/deadlines.rs" { 10 } else { 0 };
+        assert!(found.len() <= most, "{path}: use a duration of src/cache-sim/oracle/deadlines.rs in {found:?}");
     }
 }
 
 #[test]
 fn layers_import_only_from_the_left() {
     hold(rules::imports);
+}
+
+/// The cache runs for real, and an edit in the simulator must not rebuild it or the Kubernetes model.
+#[test]
+fn the_cache_and_kubernetes_know_neither_the_simulator_nor_each_other() {
+    for package in ["cache", "kube", "planted"] {
+        let manifest = std::fs::read_to_string(format!("src/{package}/Cargo.toml")).unwrap();
+
+        for (name, _) in manifest.lines().filter_map(|line| line.strip_prefix("stormglass-")?.split_once(' ')) {
+            assert!(["planted", "rt"].contains(&name), "`{package}` depends on `{name}`");
+        }
+    }
 }
 
 #[test]
@@ -155,21 +168,10 @@ fn every_file_is_part_of_the_build() {
 
 #[test]
 fn every_dependency_is_used() {
-    let packages = [
-        "",
-        "src/base/",
-        "src/programs-kube/",
-        "src/programs/",
-        "src/guest/",
-        "src/kernel/",
-        "src/kube/",
-        "src/lab/",
-        "src/pods/",
-        "src/rt/",
-        "src/stack/",
-    ];
+    let folders = walk("src");
+    let packages = Vec::from_iter(folders.iter().filter_map(|path| path.strip_suffix("Cargo.toml")).chain([""]));
     let sources = sources();
-    for path in packages.map(|folder| format!("{folder}Cargo.toml")) {
+    for path in packages.iter().map(|folder| format!("{folder}Cargo.toml")) {
         none(&pairs::dependencies(&path, &std::fs::read_to_string(&path).unwrap(), &packages, &sources));
     }
 }

@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::{Content, HostId, Seed, SimTime, lock};
-use stormglass::rt::time::sleep;
-use stormglass::stack::ufs::retry::RetryPolicy;
-use stormglass::stack::ufs::{UfsError, UnderStore, WebOptions, WebStore};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::web::{Ratio, WebFaults, WebServer, WebTree};
+use stormglass_cache::ufs::retry::RetryPolicy;
+use stormglass_cache::ufs::{UfsError, UnderStore, WebOptions, WebStore};
+use stormglass_lab::base::{Content, HostId, Seed, SimTime, lock};
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::web::{Ratio, WebFaults, WebServer, WebTree};
 
 const DIR: &str = "/apache/hbase/stable";
 const URL: &str = "https://mirror/apache/hbase/stable/";
@@ -208,7 +208,7 @@ fn a_dead_mirror_is_an_error_within_the_budget() {
     bench.lab.world.power_loss(bench.mirror);
     let started = bench.lab.world.world_now();
     let (error, took) = bench.client(plain(), |store: WebStore| async move {
-        let start = stormglass::rt::time::Instant::now();
+        let start = stormglass_lab::rt::time::Instant::now();
         (store.list(URL).await.unwrap_err(), start.elapsed())
     });
     assert!(matches!(error, UfsError::Unavailable { .. }), "{error:?}");

@@ -12,10 +12,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::fs::{FallocateFlags, fallocate};
-use stormglass::base::{HostId, Seed, SimTime, Stream};
-use stormglass::rt::backend::{Files, OpenFlags};
-use stormglass::world::disk::{DiskConfig, Disks, FileSystem};
 use stormglass_lab::__private::{Allocation, PageCache};
+use stormglass_lab::base::{HostId, Seed, SimTime, Stream};
+use stormglass_lab::rt::backend::{Files, OpenFlags};
+use stormglass_lab::world::disk::{DiskConfig, Disks, FileSystem};
 
 const HOST: HostId = HostId(0);
 const FILES: [&str; 4] = ["/a", "/b", "/d/a", "/d/b"];

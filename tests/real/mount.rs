@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
-use stormglass::base::Content;
+use stormglass_lab::base::Content;
 
 use crate::up::{Up, stdout, stormglass, until};
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use stormglass::base::Content;
-use stormglass::stack::ufs::{Stores, UnderStore, WebOptions};
+use stormglass_cache::ufs::{Stores, UnderStore, WebOptions};
+use stormglass_lab::base::Content;
 
 use crate::mount::conservation::{Minio, run_sequences};
 use crate::table::{self, Failed, mount};

@@ -13,7 +13,7 @@ use std::sync::{Mutex, RwLock};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use stormglass::base::Content;
+use stormglass_lab::base::Content;
 
 use crate::up::{Up, stdout, until};
 

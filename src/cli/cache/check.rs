@@ -1,11 +1,12 @@
 //! `stormglass check` on the cache.
 
+use stormglass_cache_sim::oracle::{Verdict, Violation};
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::report::{run as report, sweep};
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::system::Cache;
+
 use crate::base::visible;
-use crate::cache::oracle::{Verdict, Violation};
-use crate::cache::outcome::Outcome;
-use crate::cache::report::{run as report, sweep};
-use crate::cache::scenario::Scenario;
-use crate::cache::search::system::Cache;
 use crate::cli::check::{Args, run_twice};
 use crate::cli::{BAD_INPUT, os, run};
 use crate::driver::Run;

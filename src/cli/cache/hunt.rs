@@ -1,18 +1,18 @@
 //! `stormglass hunt` on the cache: storms by seed, with canaries that show that the hunt would notice a bug.
 
 use serde_json::json;
+use stormglass_cache_sim::deployment::kubernetes::quoted_error;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::outcome::signature::KNOWN;
+use stormglass_cache_sim::report::run as report;
+use stormglass_cache_sim::scenario::{Scenario, planted};
+use stormglass_cache_sim::search::canary;
+use stormglass_cache_sim::search::results::{Logged, Results};
+use stormglass_cache_sim::search::system::Cache;
+use stormglass_cache_sim::storm;
 
 use super::{OnCache, results};
 use crate::base::visible_line;
-use crate::cache::deployment::kubernetes::quoted_error;
-use crate::cache::outcome::Outcome;
-use crate::cache::outcome::signature::KNOWN;
-use crate::cache::report::run as report;
-use crate::cache::scenario::{Scenario, planted};
-use crate::cache::search::canary;
-use crate::cache::search::results::{Logged, Results};
-use crate::cache::search::system::Cache;
-use crate::cache::storm;
 use crate::cli::hunt::{Args, FailOn, Searching, Watcher};
 use crate::cli::run::Format;
 use crate::cli::summary::Style;

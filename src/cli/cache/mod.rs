@@ -9,12 +9,13 @@ mod sweep;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use stormglass_cache_sim::outcome::upstream_flag;
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::system::Cache;
+
 use super::search::Search;
 use super::system::{Commands, Ended};
 use super::{BAD_INPUT, explain, scenario, shrink};
-use crate::cache::outcome::upstream_flag;
-use crate::cache::scenario::Scenario;
-use crate::cache::search::system::Cache;
 use crate::driver::read_known;
 
 /// The scenarios that a command names.

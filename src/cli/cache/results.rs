@@ -3,29 +3,17 @@
 use std::path::Path;
 use std::time::Duration;
 
-use clap::ValueEnum;
-use clap::builder::PossibleValue;
+use stormglass_cache_sim::oracle::Verdict;
+use stormglass_cache_sim::outcome::upstream_flag;
+use stormglass_cache_sim::report::{self, Paint, ci};
+use stormglass_cache_sim::search::results::{Logged, Results};
 
-use crate::cache::oracle::Verdict;
-use crate::cache::outcome::upstream_flag;
-use crate::cache::report::{self, Paint, ci};
-use crate::cache::search::results::{FailOn, Logged, Results};
 use crate::cli::run::Format;
 use crate::cli::summary::{Style, print_problems};
 use crate::cli::system::Ended;
 use crate::cli::{hunt, merge, os};
 use crate::driver::{self, LoggedHunt, Replays, counted};
 use crate::harness::search::failures::REPORT;
-
-impl ValueEnum for FailOn {
-    fn value_variants<'a>() -> &'a [Self] {
-        &[Self::DataLoss]
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        Some(PossibleValue::new("data-loss").help("Faults destroyed every copy of some data"))
-    }
-}
 
 /// `stormglass merge` on hunts of the cache.
 pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {

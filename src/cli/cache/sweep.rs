@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use stormglass_cache_sim::outcome::Outcome;
+use stormglass_cache_sim::outcome::totals::Totals;
+use stormglass_cache_sim::report::{ci, run as report, sweep};
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::results::Results;
+use stormglass_cache_sim::search::system::Cache;
 
-use crate::cache::outcome::Outcome;
-use crate::cache::outcome::totals::Totals;
-use crate::cache::report::{ci, run as report, sweep};
-use crate::cache::scenario::Scenario;
-use crate::cache::search::results::Results;
-use crate::cache::search::system::Cache;
 use crate::cli::os;
 use crate::cli::run::{Args, Format, bar};
 use crate::cli::seeds::Seeds;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use stormglass_cache_sim::report::ci;
 use stormglass_programs::{Coverage, Verdict};
 
 use super::{Judged, Named, Results, each};
-use crate::cache::report::ci;
 use crate::cli::hunt::{FailOn, Watcher};
 use crate::cli::run::Format;
 use crate::cli::seeds::Seeds;

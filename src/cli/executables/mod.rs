@@ -16,9 +16,10 @@ use super::run::Format;
 use super::search::Search;
 use super::system::{Commands, Ended};
 
+use stormglass_cache_sim::report::ci;
+
 use super::{check, explain, hunt, os, run, shrink};
 use crate::base::{Seed, visible_line};
-use crate::cache::report::ci;
 use crate::driver::{Failure, Input, Start, SystemUnderTest, read_known, shell_word};
 use crate::rt::platform;
 use crate::world::engine::EngineKind;

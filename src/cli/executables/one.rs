@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use stormglass_cache_sim::report::page;
 use stormglass_programs::{Executables, Outcome, Outputs, Scenario, Verbosity, Verdict};
 
 use super::{Named, Results};
-use crate::cache::report::page;
 use crate::cli::os;
 use crate::cli::run::{Args, Format, TraceFormat, read_variation};
 use crate::cli::system::Ended;

@@ -3,19 +3,19 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use stormglass_cache_sim::outcome::progress::{Progress, Silent};
+use stormglass_cache_sim::report::run as report;
+use stormglass_cache_sim::runner::upstream::Manner;
+use stormglass_cache_sim::runner::{self, Options};
+use stormglass_cache_sim::scenario::Scenario;
+use stormglass_cache_sim::search::children::Trial;
+use stormglass_cache_sim::storm;
 use stormglass_programs::shell::{END, Shell};
 
 use super::input::Input;
 use super::session::Session;
 use super::{complete, executables};
 use crate::base::{Seed, SimTime};
-use crate::cache::outcome::progress::{Progress, Silent};
-use crate::cache::report::run as report;
-use crate::cache::runner::upstream::Manner;
-use crate::cache::runner::{self, Options};
-use crate::cache::scenario::Scenario;
-use crate::cache::search::children::Trial;
-use crate::cache::storm;
 use crate::cli::progress::Lines;
 use crate::cli::run::{available, guarded, trace_file};
 use crate::cli::system::Ended;

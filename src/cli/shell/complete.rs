@@ -1,9 +1,10 @@
 //! What a begun line may become: the prompt's words, faults and whom they hit, and conditions.
 
+use stormglass_cache::client::command::OperatorCommand;
+use stormglass_cache_sim::scenario::command::{START, START_ALLUXIO};
+use stormglass_cache_sim::scenario::{Fault, Target};
+
 use super::line::Line;
-use crate::cache::scenario::command::{START, START_ALLUXIO};
-use crate::cache::scenario::{Fault, Target};
-use crate::stack::client::command::OperatorCommand;
 
 /// Conditions that `until` and `expect` know.
 const CONDITIONS: [&str; 6] = ["leader", "service", "live_workers", "snapshots_installed", "output", "within"];
@@ -33,8 +34,8 @@ pub fn complete(begun: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::scenario::yaml::Document;
-    use crate::cache::scenario::{Expect, Step};
+    use stormglass_cache_sim::scenario::yaml::Document;
+    use stormglass_cache_sim::scenario::{Expect, Step};
 
     #[test]
     fn words_faults_targets_and_conditions_are_completed() {

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::cache::outcome::Screen;
-use crate::cache::shell::Line;
+use stormglass_cache::client::OperatorCommand;
+use stormglass_cache_sim::outcome::Screen;
+use stormglass_cache_sim::shell::Line;
+
 use crate::driver::shell_word;
-use crate::stack::client::OperatorCommand;
 
 const SHELLS: [&str; 4] = ["ash", "bash", "dash", "sh"];
 /// The flags of `kubectl exec` whose value is the next word.

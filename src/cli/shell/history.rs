@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use crate::cache::runner::SLICE;
-use crate::cache::runner::prompt::{Answer, Ask};
-use crate::cache::scenario::command::MAY_FAIL;
-use crate::cache::scenario::yaml::Document;
-use crate::cache::scenario::{Span, Spec, Step};
-use crate::cache::shell::INTERRUPTED;
+use stormglass_cache_sim::runner::SLICE;
+use stormglass_cache_sim::runner::prompt::{Answer, Ask};
+use stormglass_cache_sim::scenario::command::MAY_FAIL;
+use stormglass_cache_sim::scenario::yaml::Document;
+use stormglass_cache_sim::scenario::{Span, Spec, Step};
+use stormglass_cache_sim::shell::INTERRUPTED;
 
 /// The scenario cannot be written, or not be read again as it was: why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,7 +89,7 @@ impl History {
     /// # Errors
     /// When it would not be read again as it was.
     pub fn scenario(&self, base: &Spec, name: &str) -> Result<String, SaveError> {
-        self.written(base, name, crate::cache::storm::text)
+        self.written(base, name, stormglass_cache_sim::storm::text)
     }
 
     /// As [`Self::scenario`], with the function that writes a spec.
@@ -120,8 +120,8 @@ fn whole(time: Duration) -> Span {
 mod tests {
     use super::*;
     use crate::base::SimTime;
-    use crate::cache::outcome::Screen;
     use crate::cli::shell::Line;
+    use stormglass_cache_sim::outcome::Screen;
 
     const BASE: &str = include_str!("../../../scenarios/goosefs-leader-crash.yaml");
 

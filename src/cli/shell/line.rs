@@ -4,10 +4,10 @@
 //! reports write it, too: `kill leader`, `freeze worker/0 for 5s`. Anything that begins with none of the prompt's own words
 //! is a command as a `run` step types it.
 
-use crate::cache::scenario::diagnostic::closest;
-use crate::cache::scenario::yaml::Document;
-use crate::cache::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
-use crate::kube::kubectl;
+use stormglass_cache_sim::scenario::diagnostic::closest;
+use stormglass_cache_sim::scenario::yaml::Document;
+use stormglass_cache_sim::scenario::{CommandLine, Expect, Fault, Run, Span, Step};
+use stormglass_kube::kubectl;
 
 /// Shown by `help`.
 pub const HELP: &str = "\
@@ -203,8 +203,8 @@ fn command(word: &str, text: &str) -> Result<Line, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::scenario::{LeaderExpect, ServiceExpect};
     use proptest::prelude::*;
+    use stormglass_cache_sim::scenario::{LeaderExpect, ServiceExpect};
 
     #[test]
     fn every_word_is_understood() {

@@ -7,14 +7,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use stormglass_cache_sim::runner::prompt::{Answer, Ask, Prompt};
+use stormglass_cache_sim::scenario::{Scenario, Span, Spec, Step, check, load};
+use stormglass_cache_sim::search::moved::moved;
+
 use super::container::{ContainerShell, is_shell};
 use super::input::Input;
 use super::line::WATCHED;
 use super::{HELP, History, Line, complete};
 use crate::base::SimTime;
-use crate::cache::runner::prompt::{Answer, Ask, Prompt};
-use crate::cache::scenario::{Scenario, Span, Spec, Step, check, load};
-use crate::cache::search::moved::moved;
 use crate::cli::progress::stamp;
 use crate::cli::{BAD_INPUT, os};
 use crate::driver::counted;
@@ -352,7 +353,9 @@ impl Prompt for Session<'_> {
         match answer {
             Answer::Refused(why) => os::err(&format!("error: {why}\n")),
             Answer::Fault(_) if self.faults_told => {}
-            answer => os::out(&crate::cache::outcome::redact::redactor(self.scenario).text(&shown(now, &answer))),
+            answer => {
+                os::out(&stormglass_cache_sim::outcome::redact::redactor(self.scenario).text(&shown(now, &answer)))
+            }
         }
     }
 
@@ -397,7 +400,7 @@ fn shown(now: SimTime, answer: &Answer) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cache::outcome::Screen;
+    use stormglass_cache_sim::outcome::Screen;
 
     #[test]
     fn answers_say_what_came_of_it() {

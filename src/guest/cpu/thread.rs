@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
-use super::symbols::next;
 use stormglass_kernel::real::{Ptr, suggest};
+
+use super::symbols::next;
 
 use super::{Request, Turn, cpu};
 

@@ -9,10 +9,10 @@ use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::route::Route;
-use crate::kube::json;
-use crate::kube::kind::{KindId, Kinds};
-use crate::kube::store::failure::{bad_request, unsupported_patch};
-use crate::kube::store::{DeleteOptions, Deleted, Object, Part, Patch, Refusal, Selection, Store, Validation};
+use crate::json;
+use crate::kind::{KindId, Kinds};
+use crate::store::failure::{bad_request, unsupported_patch};
+use crate::store::{DeleteOptions, Deleted, Object, Part, Patch, Refusal, Selection, Store, Validation};
 
 /// Status and body.
 pub(super) type Answer = (StatusCode, Bytes);

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::route::Route;
-use crate::kube::kind::{KindId, ObjectKey};
-use crate::kube::store::{Part, Patch, Store, Validation};
+use crate::kind::{KindId, ObjectKey};
 use crate::rt::time::Duration;
+use crate::store::{Part, Patch, Store, Validation};
 
 /// How long a slow request waits: of the order of etcd's own deadline.
 pub(super) const SLOW: Duration = Duration::from_secs(5);

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use http::Method;
 
-use crate::kube::kind::{KindId, Kinds, ObjectKey};
-use crate::kube::query;
-use crate::kube::store::failure::{Refusal, bad_request, method_not_allowed, no_such_resource};
-use crate::kube::store::{Part, Selection, Validation};
+use crate::kind::{KindId, Kinds, ObjectKey};
+use crate::query;
+use crate::store::failure::{Refusal, bad_request, method_not_allowed, no_such_resource};
+use crate::store::{Part, Selection, Validation};
 
 /// A request that can be answered.
 #[derive(Debug, PartialEq)]

@@ -15,10 +15,10 @@ use bytes::{Bytes, BytesMut};
 
 use super::{ApiServer, status_json};
 use crate::base::lock;
-use crate::kube::kind::{Kind, KindId, Kinds};
-use crate::kube::store::failure::too_old;
-use crate::kube::store::{Change, Event, Object, Selection};
+use crate::kind::{Kind, KindId, Kinds};
 use crate::rt::time::{Duration, Sleep, sleep};
+use crate::store::failure::too_old;
+use crate::store::{Change, Event, Object, Selection};
 
 /// The lines that one watch has yet to send.
 #[derive(Default)]

@@ -14,7 +14,7 @@ use kube::core::params::{ListParams, WatchParams};
 
 use super::{ApiError, Client, Watch};
 use crate::base::{Stream, lock};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::kind::{ApiObject, ObjectKey};
 use crate::rt::chan::{mpsc, watch};
 use crate::rt::chance;
 use crate::rt::task::Scope;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use super::{Client, Informer};
 use crate::base::lock;
-use crate::kube::kind::ApiObject;
+use crate::kind::ApiObject;
 
 /// The informers of a program, each begun when it is first asked for. Cloning shares them.
 #[derive(Clone)]

@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 
 use super::{ApiError, Client};
 use crate::base::Stream;
-use crate::kube::clock;
+use crate::clock;
 use crate::rt::chance;
 use crate::rt::time::{Duration, Instant, sleep, timeout_at};
 use crate::rt::{Either, select2};

@@ -10,9 +10,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::kube::digest::digest;
-use crate::kube::json;
-use crate::kube::kind::ApiObject;
+use crate::digest::digest;
+use crate::json;
+use crate::kind::ApiObject;
 
 /// Objects of a type that are remembered: a change is read by all who watch within a second.
 const SLOTS: usize = 64;

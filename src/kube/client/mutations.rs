@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use super::{ApiError, Client, Informer};
 use crate::base::lock;
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::kind::{ApiObject, ObjectKey};
 
 /// What came of the last write of an object.
 enum Own<K> {

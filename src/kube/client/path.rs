@@ -2,7 +2,7 @@
 //!
 //! As `K::url_path` of kube, in one text: it is asked for with every request.
 
-use crate::kube::kind::ApiObject;
+use crate::kind::ApiObject;
 
 /// The path of all objects of a kind, in a namespace or, if that is empty, in all.
 pub(super) fn collection<K: ApiObject>(namespace: &str) -> String {
@@ -34,7 +34,7 @@ mod tests {
     use k8s_openapi::api::core::v1::{Node, Pod};
 
     use super::*;
-    use crate::kube::fluid::api::Dataset;
+    use crate::fluid::api::Dataset;
 
     #[test]
     fn objects_are_where_kube_says() {

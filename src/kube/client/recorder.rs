@@ -12,8 +12,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use serde_json::json;
 
 use super::{Client, Patch};
-use crate::kube::clock;
-use crate::kube::kind::ApiObject;
+use crate::clock;
+use crate::kind::ApiObject;
 use crate::rt::chan::mpsc;
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant, sleep};

@@ -17,10 +17,10 @@ use super::error::ApiError;
 use super::http::{Connection, Http};
 use super::{malformed, memo, refusal};
 use crate::erased;
-use crate::kube::json;
-use crate::kube::kind::ApiObject;
-use crate::kube::store::Change;
+use crate::json;
+use crate::kind::ApiObject;
 use crate::rt::time::{Duration, timeout};
+use crate::store::Change;
 
 /// An error that a watch ends with.
 pub type WatchError = ApiError;

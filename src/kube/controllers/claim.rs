@@ -10,9 +10,9 @@ use serde_json::json;
 
 use super::meta::{controlled_by, controller_of, controller_ref, name, namespace, owner_key, terminating, uid};
 use super::shared::absent_is_fine;
-use crate::kube::client::{ApiError, Client, Informer, InformerEvent, Patch};
-use crate::kube::kind::{ApiObject, ObjectKey};
-use crate::kube::matching::labels_match;
+use crate::client::{ApiError, Client, Informer, InformerEvent, Patch};
+use crate::kind::{ApiObject, ObjectKey};
+use crate::matching::labels_match;
 
 /// Of `objects`, all in the owner's namespace, those that it manages from now on. `fits` is what it asks of them beside `selector`.
 ///

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::Pod;
 
 use super::meta::{resource_version, terminating, uid};
-use crate::kube::kind::ObjectKey;
+use crate::kind::ObjectKey;
 use crate::rt::time::{Duration, Instant};
 
 /// After this the caches are believed anyway: upstream's `ExpectationsTimeout`.

@@ -24,7 +24,7 @@ use super::{
     daemonset, deployment, endpoints, garbage_collector, job, node_lifecycle, pod_gc, protection, replicaset,
     statefulset, taint_eviction,
 };
-use crate::kube::client::{Informers, QueueConfig};
+use crate::client::{Informers, QueueConfig};
 use crate::rt::task::Scope;
 
 /// A controller by upstream's name.

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference,
 use k8s_openapi::jiff::Timestamp;
 use kube::Resource;
 
-use crate::kube::kind::ObjectKey;
+use crate::kind::ObjectKey;
 
 /// `at` plus `by`, the end of time at most.
 pub fn after(at: Timestamp, by: Duration) -> Timestamp {

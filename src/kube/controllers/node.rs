@@ -1,6 +1,6 @@
 //! What controllers ask of a node: its conditions, its zone.
 //!
-//! Which node a pod selects is [`crate::kube::matching`]'s.
+//! Which node a pod selects is [`crate::matching`]'s.
 
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Taint};
 

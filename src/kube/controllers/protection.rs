@@ -14,8 +14,8 @@ use serde_json::json;
 use super::meta::{has_finalizer, name, namespace, terminating, without_finalizer};
 use super::pod::{is_finished, node_name};
 use super::shared::{Shared, absent_is_fine, feed, work};
-use crate::kube::client::{ApiError, InformerEvent, Patch, QueueConfig, WorkQueue};
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, InformerEvent, Patch, QueueConfig, WorkQueue};
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::hash::hash;
 use super::meta::{controller_ref, label, name, namespace};
 use super::pod::set_label;
-use crate::kube::kind::strict;
+use crate::kind::strict;
 
 /// Label with the hash of the template.
 const HASH: &str = "controller.kubernetes.io/hash";

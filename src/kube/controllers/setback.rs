@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use crate::base::lock;
-use crate::kube::kind::ObjectKey;
+use crate::kind::ObjectKey;
 use crate::rt::time::{Duration, Instant};
 
 /// Waits for replacements, by owner and by what is replaced there: a node, a member, or nothing but the owner's.

@@ -15,8 +15,8 @@ use kube::core::params::{DeleteParams, Preconditions};
 
 use super::meta::{name, namespace, resource_version, uid};
 use super::pace::Pace;
-use crate::kube::client::{ApiError, Client, Informer, InformerEvent, Informers, WorkQueue};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::client::{ApiError, Client, Informer, InformerEvent, Informers, WorkQueue};
+use crate::kind::{ApiObject, ObjectKey};
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 

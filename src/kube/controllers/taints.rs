@@ -1,6 +1,6 @@
 //! The taints that controllers set by themselves, with upstream's keys.
 //!
-//! Which toleration forgives which taint is [`crate::kube::matching`]'s.
+//! Which toleration forgives which taint is [`crate::matching`]'s.
 
 use k8s_openapi::api::core::v1::{Taint, Toleration};
 

@@ -11,12 +11,13 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use stormglass_planted::Bug;
+
 use super::disk::{is_mounted, unmount_all};
 use super::driver::{CsiDriver, CsiError, CsiVolume, Done, Publish, Stage, TargetLocks, Unpublish, Unstage};
 use super::host::Host;
 use super::mount::{Mount, MountError, is_within};
-use crate::base::planted::Bug;
-use crate::kube::client::EventType;
+use crate::client::EventType;
 use crate::rt::time::{Duration, Instant, sleep};
 
 /// The plugin's name.
@@ -343,7 +344,7 @@ mod tests {
 
     #[test]
     fn the_planted_recovery_binds_what_is_well() {
-        use crate::base::planted::plant;
+        use stormglass_planted::plant;
         let mut table = MountTable::default();
         table.mount_fuse(FUSE, "fuse-0");
         table.bind(FUSE, POD, true).unwrap();

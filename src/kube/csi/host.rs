@@ -1,7 +1,7 @@
 //! The node's kernel and disks as volumes need them: mounts, and the few directories a kubelet makes.
 //!
 //! Implemented by `sim` over a node's [`MountTable`](super::mount::MountTable) and simulated disks; a test uses the table
-//! alone. The same rules hold as for [`ContainerRuntime`](crate::kube::runtime::ContainerRuntime): state belongs to the
+//! alone. The same rules hold as for [`ContainerRuntime`](crate::runtime::ContainerRuntime): state belongs to the
 //! node, and calls may take time.
 
 use std::collections::BTreeMap;

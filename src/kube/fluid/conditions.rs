@@ -2,7 +2,7 @@
 
 #[doc(hidden)]
 use super::api::{Condition, DatasetPhase, RuntimePhase};
-use crate::kube::clock;
+use crate::clock;
 
 /// A condition that holds from now on. With the same status before, it keeps the times of before.
 pub fn set(conditions: &mut Vec<Condition>, type_: &str, status: bool, reason: &str, message: &str) {

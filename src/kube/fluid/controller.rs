@@ -14,9 +14,9 @@ use super::operation::{self, OperationConfig};
 use super::probe::CacheProbe;
 use super::runtime::{self, RoundError, RuntimeConfig, RuntimeKind};
 use crate::base::boxed::{Boxed, boxed_call};
-use crate::kube::client::{Client, Election, ElectionConfig, Informers, LostLease};
-use crate::kube::controllers::garbage_collector::kinds::Objects;
-use crate::kube::controllers::manager::{self, ControllerManagerConfig};
+use crate::client::{Client, Election, ElectionConfig, Informers, LostLease};
+use crate::controllers::garbage_collector::kinds::Objects;
+use crate::controllers::manager::{self, ControllerManagerConfig};
 use crate::rt::task::Scope;
 
 /// Lease of `dataset-controller`.

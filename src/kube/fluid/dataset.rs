@@ -12,8 +12,8 @@ use kube::core::params::ListParams;
 use serde_json::json;
 
 use super::api::{Dataset, DatasetPhase};
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch, WorkQueue};
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch, WorkQueue};
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 

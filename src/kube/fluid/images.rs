@@ -44,7 +44,7 @@ pub enum Program {
     RuntimeController(Flavor),
     /// Waits: the kubelet knows the plugin from its own container.
     Registrar,
-    /// [`crate::kube::csi::fluid::FluidPlugin`] on the container's node.
+    /// [`crate::csi::fluid::FluidPlugin`] on the container's node.
     CsiPlugin,
     /// A master.
     Master(Flavor),

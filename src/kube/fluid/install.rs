@@ -186,8 +186,8 @@ fn plugin(profile: &Profile) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kube::fluid::images::Program;
-    use crate::kube::kind::Kinds;
+    use crate::fluid::images::Program;
+    use crate::kind::Kinds;
 
     fn names(profile: &Profile, flavors: &[Flavor]) -> Vec<String> {
         let name = |object: &Value| {

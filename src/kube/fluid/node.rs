@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::api::{AlluxioRuntime, CleanPolicy, Dataset, GooseFsRuntime, JindoRuntime};
 use super::flavor::Flavor;
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Patch};
-use crate::kube::csi::fluid::{FUSE_LABEL, PluginApi, Told};
+use crate::client::{ApiError, Client, EventRecorder, EventType, Patch};
+use crate::csi::fluid::{FUSE_LABEL, PluginApi, Told};
 
 /// The API server as the plugin of one node sees it.
 pub struct OwnNode {

@@ -10,8 +10,9 @@ use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 
+use stormglass_planted::Bug;
+
 use super::flavor::Flavor;
-use crate::base::planted::Bug;
 
 /// What a probe gives, later.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, ProbeError>> + Send + 'a>>;
@@ -152,7 +153,7 @@ mod tests {
         };
         let text = format!("{mount:?}");
         assert!(text.contains("accessKeySecret") && !text.contains("hush"), "{text}");
-        let Ok(_plant) = crate::base::planted::plant(&[Bug::KeysInLog]) else { return };
+        let Ok(_plant) = stormglass_planted::plant(&[Bug::KeysInLog]) else { return };
         assert!(format!("{mount:?}").contains("hush"));
     }
 }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::api::{Dataset, DatasetStatus};
-use crate::kube::client::{ApiError, Client};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::client::{ApiError, Client};
+use crate::kind::{ApiObject, ObjectKey};
 
 /// client-go's `RetryOnConflict` tries so often; the next round tries again.
 const CONFLICTS_MAX: u32 = 5;

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::api::DatasetPhase;
 use super::labels::{self, DATASET_COUNT};
-use crate::kube::kind::Body;
-use crate::kube::store::Store;
+use crate::kind::Body;
+use crate::store::Store;
 
 /// Label of pods that the webhook changes.
 const INJECT: &str = "fuse.serverful.fluid.io/inject";

@@ -22,7 +22,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::kube::matching::amount::canonicalize;
+use crate::matching::amount::canonicalize;
 
 /// How long pods stay on a node that is not ready or not reachable: kube-apiserver's
 /// `--default-not-ready-toleration-seconds` and `--default-unreachable-toleration-seconds`.

@@ -15,8 +15,8 @@ use serde_json::value::RawValue;
 
 use super::body::{Field, Name};
 use super::{ApiObject, Body, Parts};
-use crate::kube::digest::digest;
-use crate::kube::json;
+use crate::digest::digest;
+use crate::json;
 
 /// Texts that are remembered: more than are ever on their way at once.
 const SLOTS: usize = 64;
@@ -109,8 +109,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::kube::fluid::api::Dataset;
-    use crate::kube::kind::Kinds;
+    use crate::fluid::api::Dataset;
+    use crate::kind::Kinds;
 
     #[test]
     fn what_a_type_wrote_is_its_own_and_no_other_s() {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     fn reads_its_own_as_any_other<K: ApiObject>(object: Value) {
-        let kinds = crate::kube::fluid::kinds(Kinds::builtin());
+        let kinds = crate::fluid::kinds(Kinds::builtin());
         let kind = kinds.get(kinds.of::<K>().unwrap());
         let own = serde_json::to_vec(&serde_json::from_value::<K>(object).unwrap()).unwrap();
         let (parts, unknown) = kind.decode(&serde_json::from_slice(&own).unwrap()).unwrap();
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn kinds_say_whether_their_status_has_defaults() {
-        let kinds = crate::kube::fluid::kinds(Kinds::builtin());
+        let kinds = crate::fluid::kinds(Kinds::builtin());
         for (_, kind) in kinds.iter().filter(|(_, kind)| kind.has_status && !kind.custom) {
             let (parts, _) = kind.decode(&json!({"metadata": {"name": "n"}, "spec": {}})).unwrap();
             assert_eq!(parts.1.get("status").is_some(), kind.status_has_defaults, "{}", kind.kind);

@@ -10,10 +10,10 @@ use super::args::{File, Patch};
 use super::change::{all_done, usage};
 use super::target::{name_of, title};
 use super::{Files, Kubectl, KubectlError, Print};
+use crate::client::ApiError;
 use crate::erased;
-use crate::kube::client::ApiError;
-use crate::kube::kind::KindId;
-use crate::kube::store::strategic;
+use crate::kind::KindId;
+use crate::store::strategic;
 
 impl Kubectl {
     /// Refuses files that name another namespace than the command does.

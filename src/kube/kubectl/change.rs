@@ -7,10 +7,10 @@ use super::args::{Delete, Marks, Scale, Which};
 use super::target::{NO_NAME, name_of, namespace_of, singular, title};
 use super::wait::span;
 use super::{Files, Kubectl, KubectlError, Print};
-use crate::kube::client::ApiError;
-use crate::kube::compiled;
-use crate::kube::kind::KindId;
-use crate::kube::release::Release;
+use crate::client::ApiError;
+use crate::compiled;
+use crate::kind::KindId;
+use crate::release::Release;
 use crate::rt::time::{Duration, Instant, sleep};
 
 /// Between two looks at an object that is to become something.

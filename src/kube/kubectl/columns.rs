@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::table::{age, human};
 use super::{event, pod};
-use crate::kube::kind::Kind;
+use crate::kind::Kind;
 
 /// A title, whether it is for `-o wide` only, and how its cell comes out of an object.
 pub(super) type Column = (&'static str, bool, fn(&Value, Timestamp) -> String);

@@ -12,9 +12,9 @@ use super::args::{Exec, Logs};
 use super::change::usage;
 use super::columns::list;
 use super::{Kubectl, KubectlError, Print};
-use crate::kube::client::{ApiError, Client, ClientConfig, JSON};
-use crate::kube::kubelet::server::PORT;
-use crate::kube::query;
+use crate::client::{ApiError, Client, ClientConfig, JSON};
+use crate::kubelet::server::PORT;
+use crate::query;
 use crate::rt::net;
 use crate::rt::time::{Duration, timeout};
 

@@ -11,7 +11,7 @@ use super::describe::Page;
 use super::table::age;
 use super::target::{name_of, namespace_of};
 use super::{Kubectl, KubectlError};
-use crate::kube::query;
+use crate::query;
 
 pub(super) const COLUMNS: &[Column] = &[
     ("LAST SEEN", false, last_seen),

@@ -12,8 +12,8 @@ use super::change::all_done;
 use super::table::Table;
 use super::target::{Target, name_of, namespace_of, title};
 use super::{Kubectl, KubectlError, Print, columns, jsonpath};
-use crate::kube::clock;
-use crate::kube::kind::Kind;
+use crate::clock;
+use crate::kind::Kind;
 use crate::rt::time::{Duration, sleep};
 
 /// How an object is shown.
@@ -197,7 +197,7 @@ fn yaml(value: &Value) -> Result<String, KubectlError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kube::kind::Kinds;
+    use crate::kind::Kinds;
 
     #[test]
     fn nothing_in_a_row_moves_with_time_alone() {

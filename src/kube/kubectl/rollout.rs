@@ -10,7 +10,7 @@ use super::change::{POLL, usage};
 use super::target::{name_of, title};
 use super::wait::span;
 use super::{Kubectl, KubectlError, Print};
-use crate::kube::clock::time_now;
+use crate::clock::time_now;
 use crate::rt::time::{sleep, timeout};
 
 /// The annotation of a template whose change replaces the pods.

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::args::Which;
 use super::{Kubectl, KubectlError};
-use crate::kube::client::{ApiError, JSON};
-use crate::kube::kind::{Kind, KindId};
-use crate::kube::query;
+use crate::client::{ApiError, JSON};
+use crate::kind::{Kind, KindId};
+use crate::query;
 
 pub(super) const NO_NAME: &str = "resource(s) were provided, but no name was specified";
 

@@ -11,7 +11,7 @@ use super::args::{Drain, Wait, Which};
 use super::change::{POLL, usage};
 use super::target::{NO_NAME, Target, name_of, namespace_of, title};
 use super::{Kubectl, KubectlError, Print, jsonpath};
-use crate::kube::client::ApiError;
+use crate::client::ApiError;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
 
 impl Kubectl {

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Container, Node, Pod, PodSpec, ResourceRequirements};
 
 use super::config::Capacity;
-use crate::kube::matching::{milli, pod_selects_node, untolerated, whole};
-use crate::kube::runtime::Resources;
+use crate::matching::{milli, pod_selects_node, untolerated, whole};
+use crate::runtime::Resources;
 
 /// Why a node refuses a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use k8s_openapi::api::core::v1::Taint;
 
-use crate::kube::release::Release;
+use crate::release::Release;
 use crate::rt::time::Duration;
 
 /// The node that the kubelet registers.

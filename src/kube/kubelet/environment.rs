@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Container, EnvVarSource, Pod, Secret
 
 use super::config::{Capacity, USUAL_CAPACITY};
 use super::downward::resource_value;
-use crate::kube::runtime::EnvValue;
+use crate::runtime::EnvValue;
 
 /// The objects that a pod's containers refer to, by name; those that are missing are absent.
 #[derive(Debug, Default, Clone, PartialEq)]

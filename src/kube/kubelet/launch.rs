@@ -15,14 +15,14 @@ use super::pod::{PullFailure, StartFailure, pod_id};
 use super::probe::{ProbeAction, ProbeSpec, Probed};
 use super::volumes::manager::VolumeManager;
 use super::worker::reference;
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType};
-use crate::kube::runtime::{
-    ContainerId, ContainerMount, ContainerSpec, EnvValue, HttpGet, PodId, ProbeProtocol, Propagation, Runtime,
-    RuntimeError, Sandbox,
-};
+use crate::client::{ApiError, Client, EventRecorder, EventType};
 use crate::rt::chan::Mutex;
 use crate::rt::net::lookup_host;
 use crate::rt::time::{Duration, Instant, sleep, timeout};
+use crate::runtime::{
+    ContainerId, ContainerMount, ContainerSpec, EnvValue, HttpGet, PodId, ProbeProtocol, Propagation, Runtime,
+    RuntimeError, Sandbox,
+};
 
 /// Where a probe or a hook with this `host` connects to. The kubelet asks from the node, so `localhost` is not the pod.
 async fn address_to_probe(host: Option<&str>, of_pod: IpAddr) -> Result<IpAddr, String> {

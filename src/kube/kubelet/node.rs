@@ -17,10 +17,10 @@ use serde_json::json;
 use super::config::{Capacity, KubeletConfig, NodeConfig};
 use super::pod::status::time;
 use super::volumes::manager::VolumeManager;
-use crate::kube::client::{ApiError, Client, Informer, Patch};
-use crate::kube::clock::micro_time_now;
-use crate::kube::runtime::{Image, Runtime};
+use crate::client::{ApiError, Client, Informer, Patch};
+use crate::clock::micro_time_now;
 use crate::rt::time::{Duration, Instant, interval, sleep, wall};
+use crate::runtime::{Image, Runtime};
 
 /// Where nodes' leases are.
 pub const LEASE_NAMESPACE: &str = "kube-node-lease";

@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 
 use super::pod::status::OWN_CONDITIONS;
 use crate::base::lock;
-use crate::kube::client::{ApiError, Client, Patch};
-use crate::kube::runtime::PodId;
+use crate::client::{ApiError, Client, Patch};
 use crate::rt::chan::Notify;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::rt::{Either, select2};
+use crate::runtime::PodId;
 
 #[derive(Debug, Clone)]
 struct Entry {

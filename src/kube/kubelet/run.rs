@@ -21,14 +21,14 @@ use super::volumes::manager::VolumeManager;
 use super::worker::{Shared, Worker, moment, reference};
 use crate::base::boxed::boxed_call;
 use crate::base::lock;
-use crate::kube::client::{Client, EventRecorder, EventType, Informer, InformerEvent};
-use crate::kube::csi::driver::CsiDrivers;
-use crate::kube::csi::host::Host;
-use crate::kube::runtime::{Runtime, SandboxStatus, Signal};
+use crate::client::{Client, EventRecorder, EventType, Informer, InformerEvent};
+use crate::csi::driver::CsiDrivers;
+use crate::csi::host::Host;
 use crate::rt::chan::{Mutex as AsyncMutex, mpsc, watch};
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, sleep};
 use crate::rt::{Either, select2};
+use crate::runtime::{Runtime, SandboxStatus, Signal};
 
 /// Containers that nobody wants are given that long: 1 s (`HandlePodCleanups`).
 const ORPHAN_GRACE: Duration = Duration::from_secs(1);

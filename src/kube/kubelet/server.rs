@@ -14,13 +14,13 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use serde_json::json;
 
-use crate::kube::query;
-use crate::kube::runtime::{ContainerRecord, Runtime, RuntimeError};
+use crate::query;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, sleep};
+use crate::runtime::{ContainerRecord, Runtime, RuntimeError};
 
 /// `KubeletPort`.
 pub const PORT: u16 = 10250;
@@ -119,7 +119,7 @@ fn asked(method: &Method, path: &str, query: &str) -> Option<Asked> {
 async fn answer(runtime: &Runtime, asked: Asked) -> Result<String, (StatusCode, String)> {
     let failed = |error: RuntimeError| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string());
     let list = runtime.list().await.map_err(failed)?;
-    let own = |pod: &crate::kube::runtime::PodId| pod.namespace == asked.namespace && pod.name == asked.pod;
+    let own = |pod: &crate::runtime::PodId| pod.namespace == asked.namespace && pod.name == asked.pod;
     // The latest last: a pod that came back under its name is another.
     let mut attempts: Vec<ContainerRecord> = list
         .into_iter()

@@ -16,12 +16,12 @@ use super::pod_status::PodStatuses;
 use super::probe::Probed;
 use super::volumes::manager::VolumeManager;
 use crate::base::lock;
-use crate::kube::client::{EventRecorder, EventType};
-use crate::kube::runtime::{ContainerId, Exit, ExitReason, PodId, Runtime, RuntimeError, SandboxSpec};
+use crate::client::{EventRecorder, EventType};
 use crate::rt::chan::mpsc;
 use crate::rt::task::{AbortHandle, Scope};
 use crate::rt::time::{Duration, Instant, sleep, sleep_until, wall};
 use crate::rt::{Either, select2};
+use crate::runtime::{ContainerId, Exit, ExitReason, PodId, Runtime, RuntimeError, SandboxSpec};
 
 /// The clocks now.
 pub fn moment() -> Moment {

@@ -9,12 +9,12 @@ use http_body_util::Empty;
 use hyper::client::conn::http1;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::kube::runtime::{HttpGet, ProbeProtocol};
-use crate::kube::tls;
 use crate::rt::hyper_io::HyperIo;
 use crate::rt::interpose::clock_unread;
 use crate::rt::net::TcpStream;
 use crate::rt::task::Scope;
+use crate::runtime::{HttpGet, ProbeProtocol};
+use crate::tls;
 
 /// The kubelet gives up after so many requests.
 const MOST_REQUESTS: usize = 10;

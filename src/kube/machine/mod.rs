@@ -18,20 +18,20 @@ use std::time::Duration;
 #[doc(hidden)]
 pub use self::propagation::NodeMounts;
 use crate::base::lock;
-use crate::kube::client::Client;
-use crate::kube::csi::disk::{DISK_DRIVER, DiskDriver};
-use crate::kube::csi::driver::CsiDrivers;
-use crate::kube::csi::host::Mounted;
-use crate::kube::csi::mount::{FileSystem, MountError, MountTable};
-use crate::kube::kubelet::config::KubeletConfig;
-use crate::kube::kubelet::run;
-use crate::kube::runtime::{
+use crate::client::Client;
+use crate::csi::disk::{DISK_DRIVER, DiskDriver};
+use crate::csi::driver::CsiDrivers;
+use crate::csi::host::Mounted;
+use crate::csi::mount::{FileSystem, MountError, MountTable};
+use crate::kubelet::config::KubeletConfig;
+use crate::kubelet::run;
+use crate::rt::backend::BoxFuture;
+use crate::rt::chan::{oneshot, watch};
+use crate::runtime::{
     Answer, ContainerId, ContainerRecord, ContainerSpec, ExecOutput, HttpGet, PodId, RuntimeError, SandboxId,
     SandboxStatus, Signal,
 };
-use crate::kube::volume::cloud::MemoryCloud;
-use crate::rt::backend::BoxFuture;
-use crate::rt::chan::{oneshot, watch};
+use crate::volume::cloud::MemoryCloud;
 
 /// The device that every node has, and that a FUSE pod mounts as a `hostPath`.
 #[doc(hidden)]

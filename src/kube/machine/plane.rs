@@ -3,12 +3,12 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use crate::kube::client::{Client, Informers};
-use crate::kube::csi::disk::DISK_DRIVER;
-use crate::kube::volume::cloud::MemoryCloud;
-use crate::kube::volume::driver::{self, DriverConfig};
-use crate::kube::volume::{attach_detach, bind_loop};
+use crate::client::{Client, Informers};
+use crate::csi::disk::DISK_DRIVER;
 use crate::rt::task::Scope;
+use crate::volume::cloud::MemoryCloud;
+use crate::volume::driver::{self, DriverConfig};
+use crate::volume::{attach_detach, bind_loop};
 
 /// Where the API server listens.
 pub const API: &str = "apiserver:6443";

@@ -9,9 +9,9 @@
 use std::sync::Arc;
 
 use super::{Base, Executor};
-use crate::kube::csi::mount::{FileSystem, Mount, MountTable, below, is_within};
-use crate::kube::runtime::{ContainerMount, Propagation};
+use crate::csi::mount::{FileSystem, Mount, MountTable, below, is_within};
 use crate::rt::mounts::{self as kernel, FuseMount};
+use crate::runtime::{ContainerMount, Propagation};
 
 /// The FUSE mounts of a node, as the volumes of one container reach them.
 pub struct NodeMounts<E: Executor> {

@@ -3,13 +3,13 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use super::{Executor, Listed, Machine, http};
-use crate::kube::runtime::{
-    Answer, ContainerId, ContainerRecord, ContainerRuntime, ContainerSpec, ExecOutput, Exit, HttpGet, Image,
-    RuntimeError, Sandbox, SandboxId, SandboxSpec, SandboxStatus, Signal,
-};
 use crate::rt::chan::oneshot;
 use crate::rt::net::TcpStream;
 use crate::rt::time::{sleep, wall};
+use crate::runtime::{
+    Answer, ContainerId, ContainerRecord, ContainerRuntime, ContainerSpec, ExecOutput, Exit, HttpGet, Image,
+    RuntimeError, Sandbox, SandboxId, SandboxSpec, SandboxStatus, Signal,
+};
 
 /// Bytes that every image is said to have.
 const IMAGE_BYTES: u64 = 256 << 20;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::{Executor, FUSE_DEVICE, Machine};
-use crate::kube::csi::host::{FileBytes, Mounted, VolumeHost};
-use crate::kube::csi::mount::{FileSystem, Mount, MountError, is_within};
+use crate::csi::host::{FileBytes, Mounted, VolumeHost};
+use crate::csi::mount::{FileSystem, Mount, MountError, is_within};
 use crate::rt::backend::FileKind;
 use crate::rt::fs;
 use crate::rt::time::sleep;

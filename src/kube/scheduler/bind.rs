@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::filter::NodeVolumes;
 use super::pod::{Key, PodInfo};
-use crate::kube::client::{ApiError, Client, Informer, Patch};
-use crate::kube::volume::binder::reference;
-use crate::kube::volume::matching::{BOUND_BY_CONTROLLER, SELECTED_NODE, claim_ref, is_bound, note, refers_to};
+use crate::client::{ApiError, Client, Informer, Patch};
 use crate::rt::time::{Duration, timeout};
+use crate::volume::binder::reference;
+use crate::volume::matching::{BOUND_BY_CONTROLLER, SELECTED_NODE, claim_ref, is_bound, note, refers_to};
 
 /// Why a pod was not bound.
 #[derive(Debug, thiserror::Error)]

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
+use stormglass_planted::always;
 
 use super::event::ClusterEvent;
 use super::pod::{Key, PodInfo, key_of};
 use super::snapshot::{AssumedClaim, Catalog, NodeInfo, Snapshot};
-use crate::base::always;
 
 /// The snapshot and how it came about.
 #[derive(Debug, Default)]

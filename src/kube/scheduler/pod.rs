@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Pod, PodAffinityTerm, PodSpec, Toleration, Weig
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use super::resources::{Resources, requests};
-use crate::kube::matching::{Labels, labels_match};
+use crate::matching::{Labels, labels_match};
 
 /// Namespace and name.
 pub type Key = (String, String);

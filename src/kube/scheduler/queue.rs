@@ -9,10 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use stormglass_planted::always;
+
 use super::config::SchedulerConfig;
 use super::filter::Plugin;
 use super::pod::{Key, PodInfo};
-use crate::base::{SimTime, always};
+use crate::base::SimTime;
 
 /// Where a pod is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

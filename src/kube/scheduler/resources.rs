@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::kube::matching::{milli, whole};
+use crate::matching::{milli, whole};
 
 /// What a container without a CPU request counts as when nodes are scored: 0.1 core (upstream's `DefaultMilliCPURequest`).
 const UNSPOKEN_CPU: i64 = 100;

@@ -25,14 +25,14 @@ use super::queue::Queue;
 use super::snapshot::AssumedClaim;
 use crate::base::boxed::boxed_call;
 use crate::base::{SimTime, Stream};
-use crate::kube::client::{Client, EventRecorder, EventType, Informer, InformerEvent, Patch};
-use crate::kube::clock::time_now;
-use crate::kube::kind::ApiObject;
-use crate::kube::volume::matching::is_bound;
+use crate::client::{Client, EventRecorder, EventType, Informer, InformerEvent, Patch};
+use crate::clock::time_now;
+use crate::kind::ApiObject;
 use crate::rt::chan::mpsc;
 use crate::rt::task::{Scope, spawn};
 use crate::rt::time::{Instant, sleep};
 use crate::rt::{Either, chance, select2};
+use crate::volume::matching::is_bound;
 
 /// What the loop hears.
 enum Heard {

@@ -12,7 +12,7 @@ use k8s_openapi::api::storage::v1::{CSINode, StorageClass};
 
 use super::pod::{Key, PodInfo};
 use super::resources::Resources;
-use crate::kube::matching::{Labels, whole};
+use crate::matching::{Labels, whole};
 
 /// A node, what it has and who is there.
 #[derive(Debug, Clone)]

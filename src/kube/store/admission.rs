@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use super::failure::{FieldError, Refusal, forbidden, forbidden_field, invalid};
 use super::meta::Meta;
 use super::{Object, Selection, Store, validate};
-use crate::kube::kind::{Body, Kind};
-use crate::kube::matching::amount::whole;
+use crate::kind::{Body, Kind};
+use crate::matching::amount::whole;
 
 /// The annotation of the class that claims without one get.
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::failure::{Refusal, denied, too_many_requests};
 use super::{Object, Selection, Store};
 use crate::erased;
-use crate::kube::matching::selector::labels_match;
+use crate::matching::selector::labels_match;
 
 fn selects(budget: &Object, pod: &Object) -> bool {
     let selector = budget.at("spec.selector").and_then(|selector| erased::from_value::<LabelSelector>(selector).ok());

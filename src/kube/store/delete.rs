@@ -15,8 +15,8 @@ use super::meta::{self, Meta};
 use super::object::Object;
 use super::write::precondition;
 use super::{Selection, Store};
-use crate::kube::kind::defaults::GRACE_SECONDS;
-use crate::kube::kind::{Kind, KindId, ObjectKey};
+use crate::kind::defaults::GRACE_SECONDS;
+use crate::kind::{Kind, KindId, ObjectKey};
 
 /// The finalizer of an object whose dependents go first; the garbage collector takes it away.
 pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";

@@ -6,7 +6,7 @@
 use kube::core::Status;
 use kube::core::response::{StatusCause, StatusDetails};
 
-use crate::kube::kind::Kind;
+use crate::kind::Kind;
 
 /// Why the store does not do what it was asked.
 pub type Refusal = Box<Status>;

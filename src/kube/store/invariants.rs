@@ -4,10 +4,10 @@
 //! except a pod's node.
 
 use serde_json::Value;
+use stormglass_planted::always;
 
 use super::object::Object;
-use crate::base::always;
-use crate::kube::kind::Kind;
+use crate::kind::Kind;
 
 /// Checks that `new` may follow `old` under the same name.
 pub(super) fn assert_successor(kind: &Kind, old: &Object, new: &Object) {

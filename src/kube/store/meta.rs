@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use super::failure::{FieldError, Refusal, conflict, forbidden_field, invalid, modified};
 use super::object::Object;
 use crate::base::Stream;
-use crate::kube::kind::Kind;
+use crate::kind::Kind;
 
 pub(super) type Meta = ObjectMeta;
 

@@ -12,8 +12,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Map, Value};
 
-use crate::kube::json;
-use crate::kube::kind::{Body, ObjectKey};
+use crate::json;
+use crate::kind::{Body, ObjectKey};
 
 /// One version of one object.
 pub struct Object {

@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::failure::FieldError;
-use crate::kube::kind::{Body, Kind};
+use crate::kind::{Body, Kind};
 
 /// A bound of a field.
 enum Bound {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::failure::{Refusal, bad_request};
 use super::object::{Change, Event, Object};
-use crate::kube::kind::Kind;
+use crate::kind::Kind;
 
 /// A field that must or must not have a value.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use super::object::Object;
 use super::patch::Patch;
 use super::write::{Part, Validation, precondition};
 use super::{Store, failure};
-use crate::kube::kind::{Kind, KindId, ObjectKey, ScalePaths};
+use crate::kind::{Kind, KindId, ObjectKey, ScalePaths};
 
 impl Store {
     /// Assigns a pod to a node: `pods/binding`.

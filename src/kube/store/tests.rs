@@ -317,7 +317,7 @@ fn a_secrets_value_is_in_no_message() {
 
 #[test]
 fn custom_kinds_come_from_their_definitions() {
-    let kinds = Arc::new(crate::kube::fluid::kinds(Kinds::builtin()));
+    let kinds = Arc::new(crate::fluid::kinds(Kinds::builtin()));
     let mut store = Store::new(kinds, StoreConfig::default(), Seed(7).stream("test", 0), now(0));
     let id = kind(&store, "jindo");
     let entry = store.kinds().get(id);

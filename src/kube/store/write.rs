@@ -17,10 +17,10 @@ use super::meta::{self, Meta};
 use super::object::Object;
 use super::patch::Patch;
 use super::{Store, admission, validate};
-use crate::kube::fluid::webhook;
-use crate::kube::kind::body::Field;
-use crate::kube::kind::fields::{self, Judged, Refused};
-use crate::kube::kind::{Body, Kind, KindId, ObjectKey, Parts};
+use crate::fluid::webhook;
+use crate::kind::body::Field;
+use crate::kind::fields::{self, Judged, Refused};
+use crate::kind::{Body, Kind, KindId, ObjectKey, Parts};
 
 /// How often a generated name that is taken is drawn again: kube-apiserver's `RetryGenerateName`.
 const NAME_DRAWS_MAX: usize = 8;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use stormglass_kube::kube::kind::{Kinds, fields};
-use stormglass_kube::kube::store::{Object, Part, Patch, Refusal, Store, StoreConfig, Validation};
+use stormglass_kube::kind::{Kinds, fields};
+use stormglass_kube::store::{Object, Part, Patch, Refusal, Store, StoreConfig, Validation};
 use stormglass_rt::base::Seed;
 
 /// Parts of the paths of what the server draws at random, what its controllers add, and the service account, which is not simulated.

@@ -15,7 +15,7 @@ use super::matching::claim_ref;
 use super::wake::{Wake, by_key, by_name};
 use crate::base::SimTime;
 use crate::base::boxed::boxed_call;
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informers};
+use crate::client::{ApiError, Client, EventRecorder, EventType, Informers};
 use crate::rt::time::Instant;
 
 /// After an error other than a conflict, everything is looked at again this much later.

@@ -14,8 +14,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::base::{SimTime, lock};
-use crate::kube::trouble::Troubles;
 use crate::rt::time::{Instant, sleep};
+use crate::trouble::Troubles;
 
 /// What the cloud refuses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{StorageClass, VolumeAttachment};
 use kube::core::params::DeleteParams;
 use serde_json::json;
+use stormglass_planted::Bug;
 
 use super::cloud::{CloudError, DiskCloud};
 use super::matching::{SELECTED_NODE, ZONE, class_of, requested};
@@ -19,13 +20,12 @@ use super::provision::{NoZone, to_delete, volume, volume_name_for, wanted, zone}
 use super::wake::{Wake, by_key, by_name};
 use crate::base::SimTime;
 use crate::base::boxed::boxed_call;
-use crate::base::planted::Bug;
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch};
-use crate::kube::clock::time_now;
-use crate::kube::scheduler::queue::backoff;
+use crate::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch};
+use crate::clock::time_now;
 use crate::rt::chan::mpsc;
 use crate::rt::task::spawn;
 use crate::rt::time::{Instant, sleep};
+use crate::scheduler::queue::backoff;
 
 /// The driver's numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]

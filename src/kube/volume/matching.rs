@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::storage::v1::StorageClass;
 
-use crate::kube::matching::{labels_match, node_matches, whole};
+use crate::matching::{labels_match, node_matches, whole};
 
 /// On a claim: both sides of the binding are written.
 pub const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";

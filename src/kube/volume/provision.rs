@@ -13,13 +13,13 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use stormglass_planted::Bug;
 
 use super::binder::reference;
 use super::matching::{
     PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER, allowed_topology, class_of, note, volume_name,
     waits_for_consumer,
 };
-use crate::base::planted::Bug;
 
 /// Whether `driver` shall make a volume for the claim now.
 pub fn wanted(claim: &PersistentVolumeClaim, classes: &BTreeMap<String, Arc<StorageClass>>, driver: &str) -> bool {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::SimTime;
-use crate::kube::client::{Informer, InformerEvent};
-use crate::kube::kind::ApiObject;
+use crate::client::{Informer, InformerEvent};
+use crate::kind::ApiObject;
 use crate::rt::chan::Notify;
 use crate::rt::select2;
 use crate::rt::task::Scope;

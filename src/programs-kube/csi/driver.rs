@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, Shared};
 use send_wrapper::SendWrapper;
 use serde_json::Value;
-use stormglass_kube::kube::csi::driver::{CsiDriver, CsiError, CsiVolume, Done, Publish, Stage, Unpublish, Unstage};
+use stormglass_kube::csi::driver::{CsiDriver, CsiError, CsiVolume, Done, Publish, Stage, Unpublish, Unstage};
 use stormglass_lab::rt::backend::tell;
 use stormglass_lab::trace::Kind;
 

@@ -22,7 +22,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use stormglass_kernel::file_mode;
 use stormglass_kernel::linux::Kernel;
-use stormglass_kube::kube::csi::driver::CsiError;
+use stormglass_kube::csi::driver::CsiError;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::rt::backend::Files;

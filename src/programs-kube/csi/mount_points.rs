@@ -4,9 +4,9 @@
 
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
-use stormglass_kube::kube::csi::driver::{CsiError, CsiVolume};
-use stormglass_kube::kube::csi::host::{FileBytes, VolumeHost};
-use stormglass_kube::kube::machine::Machine;
+use stormglass_kube::csi::driver::{CsiError, CsiVolume};
+use stormglass_kube::csi::host::{FileBytes, VolumeHost};
+use stormglass_kube::machine::Machine;
 use stormglass_lab::rt::backend::Files;
 
 use super::Plugins;

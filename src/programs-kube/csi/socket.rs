@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::{Either, select};
 use http::HeaderMap;
 use stormglass_kernel::agent::ByteStream;
-use stormglass_kube::kube::csi::driver::CsiError;
+use stormglass_kube::csi::driver::CsiError;
 use stormglass_lab::rt::interpose::clock_unread;
 use stormglass_lab::rt::time::timeout;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass_kube::kube::client::Client;
-use stormglass_kube::kube::controllers::endpoints::{dns, records::DnsSink};
-use stormglass_kube::kube::kind::Kinds;
-use stormglass_kube::kube::kubectl::{Kubectl, KubectlError};
-use stormglass_kube::kube::machine::plane::{API, disk_controller};
-use stormglass_kube::kube::volume::cloud::MemoryCloud;
+use stormglass_kube::client::Client;
+use stormglass_kube::controllers::endpoints::{dns, records::DnsSink};
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::kubectl::{Kubectl, KubectlError};
+use stormglass_kube::machine::plane::{API, disk_controller};
+use stormglass_kube::volume::cloud::MemoryCloud;
 use stormglass_lab::Sim;
 use stormglass_lab::base::lock;
 

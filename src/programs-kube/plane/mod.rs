@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use stormglass_kube::kube::csi::disk::DISK_DRIVER;
+use stormglass_kube::csi::disk::DISK_DRIVER;
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::base::Stream;
 use stormglass_lab::harness::value::Odds;

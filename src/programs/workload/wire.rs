@@ -11,7 +11,7 @@ use futures_util::future::{Either, select};
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
-use stormglass_kube::kube::tls;
+use stormglass_kube::tls;
 use stormglass_lab::__private::masked;
 use stormglass_lab::rt::hyper_io::HyperIo;
 use stormglass_lab::rt::interpose::clock_unread;

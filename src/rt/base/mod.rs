@@ -2,6 +2,8 @@
 //!
 //! Rule: plain data and arithmetic only. Nothing here waits, draws ambient chance or does I/O.
 
+#[doc(hidden)]
+pub mod boxed;
 pub mod content;
 pub mod ids;
 pub mod percent;

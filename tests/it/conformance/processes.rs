@@ -9,11 +9,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use stormglass::rt::net::{TcpListener, TcpStream};
-use stormglass::rt::select2;
-use stormglass::rt::signal::terminated;
-use stormglass::rt::task::spawn;
-use stormglass::rt::time::timeout;
+use stormglass_lab::rt::net::{TcpListener, TcpStream};
+use stormglass_lab::rt::select2;
+use stormglass_lab::rt::signal::terminated;
+use stormglass_lab::rt::task::spawn;
+use stormglass_lab::rt::time::timeout;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 
 use super::Told;

@@ -11,8 +11,8 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::future::try_join;
-use stormglass::rt::net::{TcpListener, TcpStream};
-use stormglass::rt::time::{Instant, sleep, timeout};
+use stormglass_lab::rt::net::{TcpListener, TcpStream};
+use stormglass_lab::rt::time::{Instant, sleep, timeout};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Told;

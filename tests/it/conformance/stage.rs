@@ -10,15 +10,15 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::{Seed, lock};
-use stormglass::rt::net::{TcpListener, TcpStream};
-use stormglass::rt::time::{sleep, timeout};
+use stormglass_lab::base::{Seed, lock};
+use stormglass_lab::rt::net::{TcpListener, TcpStream};
+use stormglass_lab::rt::time::{sleep, timeout};
 #[cfg(feature = "second-opinions")]
-use stormglass::trace::Recorder;
+use stormglass_lab::trace::Recorder;
 #[cfg(feature = "second-opinions")]
-use stormglass::world::engine::{Budget, turmoil::Turmoil};
-use stormglass::world::engine::{EngineKind, Plan, World, build};
-use stormglass::world::lab::Lab;
+use stormglass_lab::world::engine::{Budget, turmoil::Turmoil};
+use stormglass_lab::world::engine::{EngineKind, Plan, World, build};
+use stormglass_lab::world::lab::Lab;
 
 use super::Told;
 use super::table::{Row, TABLE};

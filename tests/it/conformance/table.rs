@@ -9,7 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
-use stormglass::world::engine::EngineKind;
+use stormglass_lab::world::engine::EngineKind;
 
 use super::Told;
 use super::processes::*;

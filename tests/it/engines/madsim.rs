@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use stormglass::base::{HostId, ProcessId, Seed, SimTime, lock};
-use stormglass::rt::net::{TcpListener, TcpStream, connect, lookup_host};
-use stormglass::rt::task::spawn;
-use stormglass::rt::time::{Instant, interval, sleep, timeout};
-use stormglass::rt::{Either, select2};
-use stormglass::trace::Digest;
-use stormglass::world::engine::{Budget, Clock, EngineKind, Latency, LinkRule, Plan, Ratio, Stop, World};
-use stormglass::world::lab::Lab;
+use stormglass_lab::base::{HostId, ProcessId, Seed, SimTime, lock};
+use stormglass_lab::rt::net::{TcpListener, TcpStream, connect, lookup_host};
+use stormglass_lab::rt::task::spawn;
+use stormglass_lab::rt::time::{Instant, interval, sleep, timeout};
+use stormglass_lab::rt::{Either, select2};
+use stormglass_lab::trace::Digest;
+use stormglass_lab::world::engine::{Budget, Clock, EngineKind, Latency, LinkRule, Plan, Ratio, Stop, World};
+use stormglass_lab::world::lab::Lab;
 
 const MS: Duration = Duration::from_millis(1);
 const SEC: Duration = Duration::from_secs(1);
@@ -148,7 +148,7 @@ fn storm(seed: u64) -> (Digest, Vec<u64>) {
             .map(|n| {
                 let order = order.clone();
                 spawn("worker", async move {
-                    let mut chance = stormglass::rt::chance::stream("nap");
+                    let mut chance = stormglass_lab::rt::chance::stream("nap");
                     let mut stream = dial().await.unwrap();
                     for _ in 0..20 {
                         sleep(MS * chance.below(3) as u32).await;
@@ -505,7 +505,7 @@ fn each_machine_has_its_clock() {
         let walls = walls.clone();
         bench.start(host, async move {
             sleep(SEC * sleeps).await;
-            lock(&walls).push(stormglass::rt::time::wall());
+            lock(&walls).push(stormglass_lab::rt::time::wall());
         });
     }
     bench.run(MS * 9_990);
@@ -525,7 +525,7 @@ fn tasks_that_wake_each_other_for_ever_end_the_run() {
     let host = lab.world.add_host("a", [10, 0, 0, 1].into());
     let spin = async {
         loop {
-            stormglass::rt::time::yield_now().await;
+            stormglass_lab::rt::time::yield_now().await;
         }
     };
     lab.world.start(host, "p", Box::pin(spin)).unwrap();

@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use stormglass::base::{HostId, Seed, SimTime, lock};
-use stormglass::rt::net::{TcpListener, TcpStream, lookup_host};
-use stormglass::rt::task::spawn;
-use stormglass::rt::time::{Duration, Instant, interval, sleep, timeout, wall};
-use stormglass::trace::Digest;
-use stormglass::world::engine::{Budget, Clock, EngineKind, Latency, LinkRule, Plan, Stop};
-use stormglass::world::lab::Lab;
+use stormglass_lab::base::{HostId, Seed, SimTime, lock};
+use stormglass_lab::rt::net::{TcpListener, TcpStream, lookup_host};
+use stormglass_lab::rt::task::spawn;
+use stormglass_lab::rt::time::{Duration, Instant, interval, sleep, timeout, wall};
+use stormglass_lab::trace::Digest;
+use stormglass_lab::world::engine::{Budget, Clock, EngineKind, Latency, LinkRule, Plan, Stop};
+use stormglass_lab::world::lab::Lab;
 
 const MS: Duration = Duration::from_millis(1);
 const A: [u8; 4] = [10, 0, 0, 1];
@@ -88,7 +88,7 @@ fn a_clock_that_runs_fast_wakes_early_and_a_jump_moves_the_wall_only() {
     let program = async move {
         sleep(Duration::from_secs(10)).await;
         let ahead = wall() - *lock(&right) - Duration::from_secs(5);
-        lock(&l).push(format!("{} {}", stormglass::rt::backend::world_now().as_millis(), ahead.as_millis()));
+        lock(&l).push(format!("{} {}", stormglass_lab::rt::backend::world_now().as_millis(), ahead.as_millis()));
     };
     lab.world.start(a, "p", Box::pin(program)).unwrap();
     lab.world.run_until(SimTime::from_secs(9));
@@ -118,7 +118,7 @@ fn the_destructors_of_a_killed_process_reach_nothing_and_its_peers_are_told() {
     let sting = Sting(here.clone());
     let program = async move {
         let _sting = sting;
-        let mut stream = stormglass::rt::net::connect("b:7").await.unwrap();
+        let mut stream = stormglass_lab::rt::net::connect("b:7").await.unwrap();
         assert_eq!(call(&mut stream).await.unwrap(), b'x');
         sleep(MS * 1000).await;
     };
@@ -332,7 +332,7 @@ fn tasks_that_wake_each_other_for_ever_are_stopped() {
     let a = lab.world.add_host("a", A.into());
     let spin = async {
         loop {
-            stormglass::rt::time::yield_now().await;
+            stormglass_lab::rt::time::yield_now().await;
         }
     };
     lab.world.start(a, "p", Box::pin(spin)).unwrap();
@@ -345,7 +345,7 @@ fn storm(seed: u64) -> Digest {
     let c = lab.world.add_host("c", [10, 0, 0, 3].into());
     lab.world.start(b, "echo", Box::pin(echo(Log::default()))).unwrap();
     let client = || async {
-        let mut chance = stormglass::rt::chance::stream("nap");
+        let mut chance = stormglass_lab::rt::chance::stream("nap");
         let mut stream = TcpStream::connect((B, 7).into()).await.unwrap();
         loop {
             sleep(MS * chance.below(20) as u32).await;

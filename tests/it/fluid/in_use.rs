@@ -4,12 +4,12 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
 use kube::core::params::DeleteParams;
 use serde_json::{Value, json};
-use stormglass::kube::client::{Client, EventType, Patch};
-use stormglass::kube::csi::fluid::PluginApi;
-use stormglass::kube::fluid::api::{AlluxioRuntime, DatasetPhase};
-use stormglass::kube::fluid::node::OwnNode;
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::client::{Client, EventType, Patch};
+use stormglass_kube::csi::fluid::PluginApi;
+use stormglass_kube::fluid::api::{AlluxioRuntime, DatasetPhase};
+use stormglass_kube::fluid::node::OwnNode;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::rt::time::sleep;
 
 use super::stage::{SECOND, hbase, kubectl, object, of_the_document, row, tell};
 

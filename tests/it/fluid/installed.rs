@@ -6,17 +6,17 @@ use std::sync::{Arc, Mutex};
 use k8s_openapi::api::core::v1::Pod;
 use kube::core::params::ListParams;
 use serde_json::{Value, json};
-use stormglass::base::{Seed, lock};
-use stormglass::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass::kube::client::{Client, Informers, Patch};
-use stormglass::kube::controllers::{ControllerManagerConfig, manager};
-use stormglass::kube::fluid::flavor::Flavor;
-use stormglass::kube::fluid::install::install;
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::kube::kind::Kinds;
-use stormglass::rt::time::sleep;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::client::{Client, Informers, Patch};
+use stormglass_kube::controllers::{ControllerManagerConfig, manager};
+use stormglass_kube::fluid::flavor::Flavor;
+use stormglass_kube::fluid::install::install;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_kube::kind::Kinds;
+use stormglass_lab::base::{Seed, lock};
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 use super::stage::{API, SECOND, kubectl, kubectl_with};
 use crate::kube_control::fakes::{self, Kubelet};
@@ -25,7 +25,7 @@ use crate::kube_control::fakes::{self, Kubelet};
 async fn run_containers(client: &Client) {
     for pod in client.list::<Pod>("fluid-system", &ListParams::default()).await.unwrap().items {
         let running = |name: &str| {
-            let state = json!({ "running": { "startedAt": stormglass::kube::clock::time_now() } });
+            let state = json!({ "running": { "startedAt": stormglass_kube::clock::time_now() } });
             json!({ "name": name, "ready": true, "restartCount": 0, "image": "", "imageID": "", "state": state })
         };
         let statuses: Vec<Value> = pod.spec.unwrap().containers.iter().map(|one| running(&one.name)).collect();
@@ -38,7 +38,7 @@ async fn run_containers(client: &Client) {
 fn pods(profile: Profile, flavors: &'static [Flavor], nodes: u8) -> String {
     let lab = Lab::new(Seed(7), Glass::plain(Seed(7)));
     let control = lab.world.add_host("apiserver", [10, 0, 0, 9].into());
-    let server = ApiServer::new(stormglass::kube::fluid::kinds(Kinds::builtin()), ApiServerConfig::default(), Seed(7));
+    let server = ApiServer::new(stormglass_kube::fluid::kinds(Kinds::builtin()), ApiServerConfig::default(), Seed(7));
     let program = server.run(SocketAddr::from(([10, 0, 0, 9], 6443)));
     lab.world.start(control, "apiserver", Box::pin(async move { program.await.unwrap() })).unwrap();
     let manager = async {

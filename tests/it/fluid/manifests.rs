@@ -1,7 +1,7 @@
 //! Hostile manifests: a kind or field that is not known is refused by name, a value that does not fit says where, and no refusal
 //! tells what was in a Secret.
 
-use stormglass::kube::fluid::profile::Profile;
+use stormglass_kube::fluid::profile::Profile;
 
 use super::stage::{kubectl, kubectl_with, tell};
 

@@ -5,13 +5,13 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
 use kube::core::params::DeleteParams;
 use serde_json::{Value, json};
-use stormglass::base::lock;
-use stormglass::kube::client::{Client, Patch};
-use stormglass::kube::fluid::api::{
+use stormglass_kube::client::{Client, Patch};
+use stormglass_kube::fluid::api::{
     AlluxioRuntime, DataBackup, DataLoad, Dataset, JindoRuntime, OperationPhase, OperationStatus,
 };
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::sleep;
 
 use super::stage::{SECOND, Work, hbase, kubectl, object, of_the_document, row, tell};
 

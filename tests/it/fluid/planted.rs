@@ -7,15 +7,15 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::core::params::DeleteParams;
 use serde_json::json;
-use stormglass::base::planted::{Bug, plant};
-use stormglass::base::{SimTime, lock};
-use stormglass::cache::oracle::cluster::{CacheTruth, Ledger, SetTruth};
-use stormglass::cache::oracle::{RunRecord, Violation, rows};
-use stormglass::kube::client::Client;
-use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase};
-use stormglass::kube::fluid::flavor::Flavor;
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::{Instant, sleep};
+use stormglass_cache_sim::oracle::cluster::{CacheTruth, Ledger, SetTruth};
+use stormglass_cache_sim::oracle::{RunRecord, Violation, rows};
+use stormglass_kube::client::Client;
+use stormglass_kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase};
+use stormglass_kube::fluid::flavor::Flavor;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::base::{SimTime, lock};
+use stormglass_lab::rt::time::{Instant, sleep};
+use stormglass_planted::{Bug, plant};
 
 use super::stage::{Cache, SECOND, hbase, object, of_the_document, row, status, tell};
 

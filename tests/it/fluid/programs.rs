@@ -3,16 +3,16 @@
 use std::future::ready;
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::{Seed, lock};
-use stormglass::kube::fluid::operation::chart::{
+use stormglass_kube::fluid::operation::chart::{
     BACKUP_PATH, BACKUP_PVC, DATA_PATH, DATASET_NAME, DATASET_NAMESPACE, NEED_METADATA, PATH_REPLICAS,
 };
-use stormglass::kube::fluid::operation::program::{Environment, Failure, back_up, load};
-use stormglass::kube::fluid::probe::{Answer, Content, ProbeError};
-use stormglass::kube::fluid::tool::CacheTool;
-use stormglass::rt::time::sleep;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::fluid::operation::program::{Environment, Failure, back_up, load};
+use stormglass_kube::fluid::probe::{Answer, Content, ProbeError};
+use stormglass_kube::fluid::tool::CacheTool;
+use stormglass_lab::base::{Seed, lock};
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 use super::stage::SECOND;
 

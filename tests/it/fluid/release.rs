@@ -3,12 +3,12 @@
 use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim};
 use serde_json::{Value, json};
-use stormglass::kube::client::Client;
-use stormglass::kube::fluid::api::DatasetPhase::{Bound, Failed, NotBound};
-use stormglass::kube::fluid::api::{AlluxioRuntime, GooseFsRuntime, JindoRuntime};
-use stormglass::kube::fluid::flavor::Flavor::{self, Alluxio, GooseFs, Jindo};
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::client::Client;
+use stormglass_kube::fluid::api::DatasetPhase::{Bound, Failed, NotBound};
+use stormglass_kube::fluid::api::{AlluxioRuntime, GooseFsRuntime, JindoRuntime};
+use stormglass_kube::fluid::flavor::Flavor::{self, Alluxio, GooseFs, Jindo};
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::rt::time::sleep;
 
 use super::stage::{SECOND, hbase, kubectl, object, of_the_document, row, tell};
 

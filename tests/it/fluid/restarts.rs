@@ -2,11 +2,11 @@
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim};
-use stormglass::base::{ProcessId, SimTime, lock};
-use stormglass::kube::client::Client;
-use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, RuntimePhase};
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::{Duration, sleep};
+use stormglass_kube::client::Client;
+use stormglass_kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, RuntimePhase};
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::base::{ProcessId, SimTime, lock};
+use stormglass_lab::rt::time::{Duration, sleep};
 
 use super::stage::{SECOND, Stage, hbase, object, of_the_document, row};
 

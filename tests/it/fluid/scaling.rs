@@ -4,10 +4,10 @@ use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::{Event, Node, Pod};
 use kube::core::params::{DeleteParams, ListParams};
 use serde_json::json;
-use stormglass::kube::client::{Client, Patch};
-use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, GooseFsRuntime, JindoRuntime, RuntimePhase};
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::client::{Client, Patch};
+use stormglass_kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, GooseFsRuntime, JindoRuntime, RuntimePhase};
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::rt::time::sleep;
 
 use super::stage::{SECOND, hbase, kubectl, object, of_the_document, row, tell};
 

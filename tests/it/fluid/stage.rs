@@ -11,24 +11,24 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Namespace, Node, PersistentVolume, Pod};
 use kube::core::params::ListParams;
 use serde_json::json;
-use stormglass::base::{HostId, ProcessId, Seed, lock};
-use stormglass::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass::kube::client::{Client, Patch};
-use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, GooseFsRuntime, JindoRuntime};
-use stormglass::kube::fluid::controller;
-use stormglass::kube::fluid::dataset::DatasetConfig;
-use stormglass::kube::fluid::operation::OperationConfig;
-use stormglass::kube::fluid::probe::{
+use stormglass_kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::client::{Client, Patch};
+use stormglass_kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase, GooseFsRuntime, JindoRuntime};
+use stormglass_kube::fluid::controller;
+use stormglass_kube::fluid::dataset::DatasetConfig;
+use stormglass_kube::fluid::operation::OperationConfig;
+use stormglass_kube::fluid::probe::{
     Answer, CacheProbe, Capacity, Content, PodRef, ProbeError, Reads, UnderStoreMount,
 };
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::kube::fluid::runtime::{RuntimeConfig, RuntimeKind};
-use stormglass::kube::kind::{ApiObject, Kinds};
-use stormglass::kube::kubectl::Kubectl;
-use stormglass::kube::store::Selection;
-use stormglass::rt::time::sleep;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_kube::fluid::runtime::{RuntimeConfig, RuntimeKind};
+use stormglass_kube::kind::{ApiObject, Kinds};
+use stormglass_kube::kubectl::Kubectl;
+use stormglass_kube::store::Selection;
+use stormglass_lab::base::{HostId, ProcessId, Seed, lock};
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 /// Where the API server is.
 pub const API: &str = "apiserver:6443";
@@ -147,7 +147,7 @@ async fn finish(client: &Client, well: bool) {
         let (type_, reason) =
             if well { ("Complete", "CompletionsReached") } else { ("Failed", "BackoffLimitExceeded") };
         if job.status.as_ref().is_none_or(|status| status.conditions.is_none()) {
-            let now = stormglass::kube::clock::time_now();
+            let now = stormglass_kube::clock::time_now();
             let end =
                 json!({ "type": type_, "status": "True", "reason": reason, "message": "", "lastTransitionTime": now });
             status::<Job>(client, &job, json!({ "conditions": [end] })).await;
@@ -186,7 +186,7 @@ impl Stage {
         let master = lab.world.add_host("apiserver", [10, 0, 0, 9].into());
         let fluid = lab.world.add_host("fluid", [10, 0, 0, 8].into());
         let user = lab.world.add_host("user", [10, 0, 0, 7].into());
-        let kinds = stormglass::kube::fluid::kinds(Kinds::builtin());
+        let kinds = stormglass_kube::fluid::kinds(Kinds::builtin());
         let server = ApiServer::new(kinds, ApiServerConfig::default(), Seed(5));
         let program = server.clone().run(SocketAddr::from(([10, 0, 0, 9], 6443)));
         lab.world.start(master, "kube-apiserver", Box::pin(async move { program.await.unwrap() })).unwrap();
@@ -285,7 +285,7 @@ pub async fn kubectl(client: &Client, command: &str) -> Result<String, String> {
 
 /// The same with a manifest that the command calls `file`.
 pub async fn kubectl_with(client: &Client, command: &str, file: &str) -> Result<String, String> {
-    let kinds = Arc::new(stormglass::kube::fluid::kinds(Kinds::builtin()));
+    let kinds = Arc::new(stormglass_kube::fluid::kinds(Kinds::builtin()));
     let (printed, file) = (Mutex::new(String::new()), file.to_string());
     let words: Vec<String> = command.split(' ').map(ToString::to_string).collect();
     let files = |name: &str| (name == "file").then(|| file.clone());

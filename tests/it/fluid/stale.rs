@@ -7,11 +7,11 @@ use std::sync::Arc;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use kube::core::params::DeleteParams;
 use serde_json::json;
-use stormglass::base::lock;
-use stormglass::kube::client::{Client, Patch};
-use stormglass::kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase};
-use stormglass::kube::fluid::profile::Profile;
-use stormglass::rt::time::sleep;
+use stormglass_kube::client::{Client, Patch};
+use stormglass_kube::fluid::api::{AlluxioRuntime, Dataset, DatasetPhase};
+use stormglass_kube::fluid::profile::Profile;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::sleep;
 
 use super::stage::{SECOND, Stage, hbase, object, of_the_document, row};
 use crate::relay::Relay;

@@ -1,7 +1,7 @@
 //! An API server that answers badly, as its clients see it.
 
-use stormglass::kube::apiserver::ApiFailure;
-use stormglass::kube::trouble::{Trouble, TroubleId};
+use stormglass_kube::apiserver::ApiFailure;
+use stormglass_kube::trouble::{Trouble, TroubleId};
 
 use super::*;
 

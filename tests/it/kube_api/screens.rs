@@ -1,6 +1,6 @@
 //! kubectl's words, by version, and what `apply` takes away.
 
-use stormglass::kube::release::Release;
+use stormglass_kube::release::Release;
 
 use super::*;
 

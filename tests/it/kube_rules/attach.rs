@@ -7,12 +7,12 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use stormglass::base::SimTime;
-use stormglass::base::planted::{Bug, plant};
-use stormglass::kube::volume::attach_detach::{
+use stormglass_kube::volume::attach_detach::{
     Action, AttachDetach, AttachDetachConfig, View, attachment_name, pod_is_done, unique_name,
 };
-use stormglass::kube::volume::cloud::{CloudError, Disks, Request};
+use stormglass_kube::volume::cloud::{CloudError, Disks, Request};
+use stormglass_lab::base::SimTime;
+use stormglass_planted::{Bug, plant};
 
 use super::objects::{bound, mounts, node, of, over, pod, volume};
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use stormglass::base::planted::{Bug, plant};
-use stormglass::kube::volume::binder::{Known, Step, sync_claim, sync_volume};
-use stormglass::kube::volume::matching::{STORAGE_PROVISIONER, claim_ref, is_bound, volume_name};
-use stormglass::kube::volume::provision::{NoZone, to_delete, volume as made_for, wanted, zone};
+use stormglass_kube::volume::binder::{Known, Step, sync_claim, sync_volume};
+use stormglass_kube::volume::matching::{STORAGE_PROVISIONER, claim_ref, is_bound, volume_name};
+use stormglass_kube::volume::provision::{NoZone, to_delete, volume as made_for, wanted, zone};
+use stormglass_planted::{Bug, plant};
 
 use super::objects::{bound, claim, class, over, volume, zonal};
 
@@ -218,7 +218,7 @@ proptest! {
         }
         // Nobody waits while a volume that would do is free.
         for claim in all.claims.values().filter(|claim| !is_bound(claim)) {
-            let found = stormglass::kube::volume::matching::best(all.volumes.values(), claim, None, &Default::default(), false);
+            let found = stormglass_kube::volume::matching::best(all.volumes.values(), claim, None, &Default::default(), false);
             prop_assert!(found.is_none());
         }
     }

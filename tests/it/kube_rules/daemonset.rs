@@ -5,8 +5,8 @@ use std::sync::Arc;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
-use stormglass::kube::controllers::daemonset::plan::{Plan, Step, View, plan, should_run};
-use stormglass::kube::controllers::daemonset::template;
+use stormglass_kube::controllers::daemonset::plan::{Plan, Step, View, plan, should_run};
+use stormglass_kube::controllers::daemonset::template;
 
 use super::states::{NOW, node, object, pod, tainted};
 
@@ -169,7 +169,7 @@ fn failed_daemons_wait_for_their_back_off() {
 fn a_daemon_is_pinned_to_its_node() {
     let pod = template::pod(&set(rolling(json!(1)), json!({})), "new", "a");
     assert_eq!(template::target(&pod), Some("a"));
-    assert!(stormglass::kube::matching::pod_selects_node(pod.spec.as_ref().unwrap(), &node("a", "True")));
-    assert!(!stormglass::kube::matching::pod_selects_node(pod.spec.as_ref().unwrap(), &node("b", "True")));
+    assert!(stormglass_kube::matching::pod_selects_node(pod.spec.as_ref().unwrap(), &node("a", "True")));
+    assert!(!stormglass_kube::matching::pod_selects_node(pod.spec.as_ref().unwrap(), &node("b", "True")));
     assert_eq!(pod.metadata.generate_name.as_deref(), Some("fuse-"));
 }

@@ -6,9 +6,9 @@ use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::Pod;
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use stormglass::kube::controllers::deployment::plan::{Plan, Step, View, plan};
-use stormglass::kube::controllers::deployment::sets::{DESIRED, HASH, MAX, REVISION, fences, made};
-use stormglass::kube::kind::Kinds;
+use stormglass_kube::controllers::deployment::plan::{Plan, Step, View, plan};
+use stormglass_kube::controllers::deployment::sets::{DESIRED, HASH, MAX, REVISION, fences, made};
+use stormglass_kube::kind::Kinds;
 
 use super::states::{NOW, at, object, pod, template};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Pod, Service};
 use serde_json::json;
-use stormglass::base::lock;
-use stormglass::kube::controllers::endpoints::plan::plan;
-use stormglass::kube::controllers::endpoints::records::{DnsSink, Records, publish, records};
+use stormglass_kube::controllers::endpoints::plan::plan;
+use stormglass_kube::controllers::endpoints::records::{DnsSink, Records, publish, records};
+use stormglass_lab::base::lock;
 
 use super::states::{object, on, pod};
 

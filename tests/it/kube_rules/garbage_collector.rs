@@ -1,7 +1,7 @@
 //! Garbage collection by owner: background, foreground, orphan.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
-use stormglass::kube::controllers::garbage_collector::graph::{Action, FOREGROUND, Graph, ORPHAN};
+use stormglass_kube::controllers::garbage_collector::graph::{Action, FOREGROUND, Graph, ORPHAN};
 
 use super::states::NOW;
 

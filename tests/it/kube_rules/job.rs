@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
-use stormglass::kube::controllers::job::plan::{self as job, BackOff, Plan, Step, TRACKING, View, failures, plan};
+use stormglass_kube::controllers::job::plan::{self as job, BackOff, Plan, Step, TRACKING, View, failures, plan};
 
 use super::states::{NOW, at, object, pod, template};
 

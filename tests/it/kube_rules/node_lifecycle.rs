@@ -7,12 +7,12 @@ use std::time::Duration;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
-use stormglass::kube::controllers::node_lifecycle::NodeLifecycleConfig;
-use stormglass::kube::controllers::node_lifecycle::health::{Clock, Grace};
-use stormglass::kube::controllers::node_lifecycle::monitor::{Monitor, Step, by_condition};
-use stormglass::kube::controllers::node_lifecycle::zones::{Rates, Shift, State, Zones};
-use stormglass::kube::release::Release;
-use stormglass::rt::time::Instant;
+use stormglass_kube::controllers::node_lifecycle::NodeLifecycleConfig;
+use stormglass_kube::controllers::node_lifecycle::health::{Clock, Grace};
+use stormglass_kube::controllers::node_lifecycle::monitor::{Monitor, Step, by_condition};
+use stormglass_kube::controllers::node_lifecycle::zones::{Rates, Shift, State, Zones};
+use stormglass_kube::release::Release;
+use stormglass_lab::rt::time::Instant;
 
 use super::states::{NOW, at, node, tainted, written};
 

@@ -6,12 +6,12 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, 
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use stormglass::base::Seed;
-use stormglass::kube::scheduler::SchedulerConfig;
-use stormglass::kube::scheduler::cache::Cache;
-use stormglass::kube::scheduler::message::FitError;
-use stormglass::kube::scheduler::place::{Nominated, Placement, View, place};
-use stormglass::kube::scheduler::pod::PodInfo;
+use stormglass_kube::scheduler::SchedulerConfig;
+use stormglass_kube::scheduler::cache::Cache;
+use stormglass_kube::scheduler::message::FitError;
+use stormglass_kube::scheduler::place::{Nominated, Placement, View, place};
+use stormglass_kube::scheduler::pod::PodInfo;
+use stormglass_lab::base::Seed;
 
 /// An object from its JSON.
 pub fn of<T: DeserializeOwned>(value: Value) -> T {

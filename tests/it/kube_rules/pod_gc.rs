@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
-use stormglass::kube::controllers::pod_gc::plan::{Limits, Reason, plan};
-use stormglass::rt::time::Instant;
+use stormglass_kube::controllers::pod_gc::plan::{Limits, Reason, plan};
+use stormglass_lab::rt::time::Instant;
 
 use super::states::{node, on, pod, tainted};
 

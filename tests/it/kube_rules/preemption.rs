@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::{Value, json};
-use stormglass::base::Seed;
-use stormglass::kube::scheduler::SchedulerConfig;
-use stormglass::kube::scheduler::cache::Cache;
-use stormglass::kube::scheduler::place::{Nominated, View, place};
-use stormglass::kube::scheduler::pod::PodInfo;
-use stormglass::kube::scheduler::preempt::{Preemption, preempt};
+use stormglass_kube::scheduler::SchedulerConfig;
+use stormglass_kube::scheduler::cache::Cache;
+use stormglass_kube::scheduler::place::{Nominated, View, place};
+use stormglass_kube::scheduler::pod::PodInfo;
+use stormglass_kube::scheduler::preempt::{Preemption, preempt};
+use stormglass_lab::base::Seed;
 
 use super::objects::{asks, cluster, node, over, pod, put};
 

@@ -6,7 +6,7 @@ use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
-use stormglass::kube::controllers::replicaset::plan::{DELETION_COST, Plan, Step, View, plan};
+use stormglass_kube::controllers::replicaset::plan::{DELETION_COST, Plan, Step, View, plan};
 
 use super::states::{NOW, at, object, on, pod, template};
 

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use stormglass::base::SimTime;
-use stormglass::kube::scheduler::SchedulerConfig;
-use stormglass::kube::scheduler::cache::Cache;
-use stormglass::kube::scheduler::event::ClusterEvent;
-use stormglass::kube::scheduler::filter::{Filters, Plugin};
-use stormglass::kube::scheduler::pod::PodInfo;
-use stormglass::kube::scheduler::queue::{Queue, Room};
-use stormglass::kube::scheduler::score::{Scores, scores};
-use stormglass::kube::scheduler::snapshot::NodeInfo;
+use stormglass_kube::scheduler::SchedulerConfig;
+use stormglass_kube::scheduler::cache::Cache;
+use stormglass_kube::scheduler::event::ClusterEvent;
+use stormglass_kube::scheduler::filter::{Filters, Plugin};
+use stormglass_kube::scheduler::pod::PodInfo;
+use stormglass_kube::scheduler::queue::{Queue, Room};
+use stormglass_kube::scheduler::score::{Scores, scores};
+use stormglass_kube::scheduler::snapshot::NodeInfo;
+use stormglass_lab::base::SimTime;
 
 use super::objects::{
     asks, claim, class, cluster, labelled, node, of, over, pod, put, schedule, schedule_seeded, storage,

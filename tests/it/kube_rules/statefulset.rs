@@ -7,8 +7,8 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod;
 use proptest::prelude::*;
 use serde_json::json;
-use stormglass::kube::controllers::statefulset::identity::{self, ordinal};
-use stormglass::kube::controllers::statefulset::plan::{Plan, Revision, Step, View, plan};
+use stormglass_kube::controllers::statefulset::identity::{self, ordinal};
+use stormglass_kube::controllers::statefulset::plan::{Plan, Revision, Step, View, plan};
 
 use super::states::{NOW, object, pod, template};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Pod, Toleration};
-use stormglass::kube::controllers::taint_eviction::evictor::{Evictor, Patience, patience};
-use stormglass::rt::time::Instant;
+use stormglass_kube::controllers::taint_eviction::evictor::{Evictor, Patience, patience};
+use stormglass_lab::rt::time::Instant;
 
 use super::states::{on, pod, taint};
 

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{Taint, Toleration};
 use serde_json::{Value, json};
-use stormglass::kube::matching::{tolerates, untolerated};
+use stormglass_kube::matching::{tolerates, untolerated};
 
 use super::objects::of;
 

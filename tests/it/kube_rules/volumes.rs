@@ -5,7 +5,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 use serde_json::{Value, json};
-use stormglass::kube::volume::matching::best;
+use stormglass_kube::volume::matching::best;
 
 use super::objects::{bound, claim, class, cluster, mounts, node, over, pod, put, schedule, storage, volume, zonal};
 

@@ -1,11 +1,11 @@
 //! `kubectl exec`, `logs` and `describe` against kubelets.
 
 use serde_json::json;
-use stormglass::base::lock;
-use stormglass::kube::client::Client;
-use stormglass::kube::kind::Kinds;
-use stormglass::kube::kubectl::Kubectl;
-use stormglass::rt::time::Duration;
+use stormglass_kube::client::Client;
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::kubectl::Kubectl;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::Duration;
 
 use std::sync::{Arc, Mutex};
 

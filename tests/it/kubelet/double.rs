@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::lock;
-use stormglass::cache::oracle::cluster::Running as Process;
-use stormglass::kube::csi::host::{FileBytes, Mounted, VolumeHost};
-use stormglass::kube::csi::mount::{Mount, MountError, MountTable};
-use stormglass::kube::runtime::*;
-use stormglass::kube::volume::cloud::MemoryCloud;
-use stormglass::rt::chan::watch;
-use stormglass::rt::time::{Duration, Instant, sleep, timeout, wall};
+use stormglass_cache_sim::oracle::cluster::Running as Process;
+use stormglass_kube::csi::host::{FileBytes, Mounted, VolumeHost};
+use stormglass_kube::csi::mount::{Mount, MountError, MountTable};
+use stormglass_kube::runtime::*;
+use stormglass_kube::volume::cloud::MemoryCloud;
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::chan::watch;
+use stormglass_lab::rt::time::{Duration, Instant, sleep, timeout, wall};
 
 /// What the containers of an image do.
 #[derive(Debug, Clone, Default)]
@@ -392,7 +392,7 @@ impl VolumeHost for Double {
             if !attached && !state.devices.contains(&device) {
                 return Err(MountError::NotFound(device));
             }
-            let fs = stormglass::kube::csi::mount::FileSystem::Device(device);
+            let fs = stormglass_kube::csi::mount::FileSystem::Device(device);
             state.table.mount(fs, &target, read_only);
             Ok(())
         })
@@ -428,7 +428,7 @@ impl VolumeHost for Double {
     fn remove_tree(&self, path: String) -> Mounted<'_, ()> {
         Box::pin(async move {
             let mut state = lock(&self.state);
-            let within = |other: &str| stormglass::kube::csi::mount::is_within(other, &path);
+            let within = |other: &str| stormglass_kube::csi::mount::is_within(other, &path);
             if state.table.mounts().iter().any(|m| within(&m.target)) {
                 return Err(MountError::Busy(path));
             }

@@ -3,13 +3,13 @@
 use std::future::{Future, ready};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::planted::{Bug, plant};
-use stormglass::base::{Seed, lock};
-use stormglass::kube::client::EventType;
-use stormglass::kube::csi::driver::{CsiDriver, CsiError, Unpublish, Unstage};
-use stormglass::kube::csi::fluid::{FluidPlugin, FluidPluginConfig, PluginApi, Told};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_kube::client::EventType;
+use stormglass_kube::csi::driver::{CsiDriver, CsiError, Unpublish, Unstage};
+use stormglass_kube::csi::fluid::{FluidPlugin, FluidPluginConfig, PluginApi, Told};
+use stormglass_lab::base::{Seed, lock};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_planted::{Bug, plant};
 
 use super::double::Double;
 
@@ -74,7 +74,7 @@ where
         *lock(&told) = Some(end);
     };
     lab.world.start(host, "plugin", Box::pin(program)).unwrap();
-    lab.world.run_until(lab.world.world_now() + stormglass::rt::time::Duration::from_secs(1));
+    lab.world.run_until(lab.world.world_now() + stormglass_lab::rt::time::Duration::from_secs(1));
     assert!(lab.world.panics().is_empty(), "{:?}", lab.world.panics());
     lock(&out).take().unwrap()
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
 use kube::core::params::{DeleteParams, ListParams};
-use stormglass::base::SimTime;
-use stormglass::base::planted::{Bug, plant};
-use stormglass::cache::oracle::cluster::{Ledger, Placement};
-use stormglass::cache::oracle::{RunRecord, converge, identity};
-use stormglass::kube::csi::mount::FileSystem;
-use stormglass::rt::time::Duration;
+use stormglass_cache_sim::oracle::cluster::{Ledger, Placement};
+use stormglass_cache_sim::oracle::{RunRecord, converge, identity};
+use stormglass_kube::csi::mount::FileSystem;
+use stormglass_lab::base::SimTime;
+use stormglass_lab::rt::time::Duration;
+use stormglass_planted::{Bug, plant};
 
 use super::cluster::Cluster;
 use super::phase;

@@ -19,21 +19,21 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Event, Node, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
 use kube::core::params::{DeleteParams, ListParams};
 use serde_json::{Value, json};
-use stormglass::base::planted::{Bug, plant};
-use stormglass::base::{HostId, ProcessId, Seed, lock};
-use stormglass::cache::oracle::cluster::Ledger;
-use stormglass::cache::oracle::{RunRecord, identity};
-use stormglass::kube::apiserver::{ApiServer, ApiServerConfig};
-use stormglass::kube::client::{Client, Patch};
-use stormglass::kube::csi::disk::{DISK_DRIVER, DiskDriver};
-use stormglass::kube::csi::driver::CsiDrivers;
-use stormglass::kube::kind::Kinds;
-use stormglass::kube::kubelet::config::{KubeletConfig, NodeConfig};
-use stormglass::kube::kubelet::run::{Machine, run};
-use stormglass::rt::chan::watch;
-use stormglass::rt::time::Duration;
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache_sim::oracle::cluster::Ledger;
+use stormglass_cache_sim::oracle::{RunRecord, identity};
+use stormglass_kube::apiserver::{ApiServer, ApiServerConfig};
+use stormglass_kube::client::{Client, Patch};
+use stormglass_kube::csi::disk::{DISK_DRIVER, DiskDriver};
+use stormglass_kube::csi::driver::CsiDrivers;
+use stormglass_kube::kind::Kinds;
+use stormglass_kube::kubelet::config::{KubeletConfig, NodeConfig};
+use stormglass_kube::kubelet::run::{Machine, run};
+use stormglass_lab::base::{HostId, ProcessId, Seed, lock};
+use stormglass_lab::rt::chan::watch;
+use stormglass_lab::rt::time::Duration;
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_planted::{Bug, plant};
 
 use crate::relay::Relay;
 
@@ -83,7 +83,7 @@ impl Stage {
     }
 
     fn run_until(&self, seconds: u64) {
-        self.lab.world.run_until(stormglass::base::SimTime::from_secs(seconds));
+        self.lab.world.run_until(stormglass_lab::base::SimTime::from_secs(seconds));
         assert!(self.lab.world.panics().is_empty(), "{:?}", self.lab.world.panics());
     }
 
@@ -449,7 +449,7 @@ fn a_disk_is_mounted_after_it_is_reported_and_attached_and_let_go_after() {
     let table = stage.machines[0].table();
     let data = spec.mounts.iter().find(|m| m.target == "/data").unwrap();
     let place = table.resolve(&data.source).unwrap();
-    assert_eq!(place.fs, stormglass::kube::csi::mount::FileSystem::Device("/dev/vdb".into()));
+    assert_eq!(place.fs, stormglass_kube::csi::mount::FileSystem::Device("/dev/vdb".into()));
     assert_eq!(
         stage.node(0).status.unwrap().volumes_attached.unwrap().len(),
         1,

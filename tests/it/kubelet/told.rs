@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
-use stormglass::kube::client::Patch;
-use stormglass::rt::time::Duration;
+use stormglass_kube::client::Patch;
+use stormglass_lab::rt::time::Duration;
 
 use super::double::Play;
 use super::{Stage, condition, restarts, steady};

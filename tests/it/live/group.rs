@@ -11,19 +11,19 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 
-use stormglass::rt::net::TcpListener;
-use stormglass::rt::signal::terminated;
-use stormglass::rt::time::Duration;
-use stormglass::stack::client::{ClientOptions, FileSystemClient, LeaderTimes};
-use stormglass::stack::fuse::{Fuse, FuseOptions};
-use stormglass::stack::master::raft::{NodeId, Peer};
-use stormglass::stack::master::{Master, MasterConfig, RaftTimes};
-use stormglass::stack::ufs::{WebOptions, WebStore};
-use stormglass::stack::wire::{Medium, WorkerAddress};
-use stormglass::stack::worker::Worker;
-use stormglass::stack::worker::config::{Tuning, WorkerConfig};
-use stormglass::stack::worker::store::LevelConfig;
-use stormglass::stack::worker::store::plan::Level;
+use stormglass_cache::client::{ClientOptions, FileSystemClient, LeaderTimes};
+use stormglass_cache::fuse::{Fuse, FuseOptions};
+use stormglass_cache::master::raft::{NodeId, Peer};
+use stormglass_cache::master::{Master, MasterConfig, RaftTimes};
+use stormglass_cache::ufs::{WebOptions, WebStore};
+use stormglass_cache::wire::{Medium, WorkerAddress};
+use stormglass_cache::worker::Worker;
+use stormglass_cache::worker::config::{Tuning, WorkerConfig};
+use stormglass_cache::worker::store::LevelConfig;
+use stormglass_cache::worker::store::plan::Level;
+use stormglass_lab::rt::net::TcpListener;
+use stormglass_lab::rt::signal::terminated;
+use stormglass_lab::rt::time::Duration;
 use tempfile::TempDir;
 
 /// Masters of a group, numbered from 1.

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::{HostId, ProcessId, Seed, lock};
-use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::master::raft::Peer;
-use stormglass::stack::master::{Master, MasterConfig, RaftTimes};
-use stormglass::stack::observe::{MasterFacts, Observer};
-use stormglass::stack::ufs::{UfsEntry, UfsError, UfsFuture, UnderStore};
-use stormglass::stack::wire::master::{Change, MasterReply, MasterRequest};
-use stormglass::stack::wire::rpc::{Channel, MasterProtocol};
-use stormglass::stack::wire::{FsError, OpId};
-use stormglass::world::disk::{DiskConfig, DiskId};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
+use stormglass_cache::master::raft::Peer;
+use stormglass_cache::master::{Master, MasterConfig, RaftTimes};
+use stormglass_cache::observe::{MasterFacts, Observer};
+use stormglass_cache::ufs::{UfsEntry, UfsError, UfsFuture, UnderStore};
+use stormglass_cache::wire::master::{Change, MasterReply, MasterRequest};
+use stormglass_cache::wire::rpc::{Channel, MasterProtocol};
+use stormglass_cache::wire::{FsError, OpId};
+use stormglass_lab::base::{HostId, ProcessId, Seed, lock};
+use stormglass_lab::rt::time::{Duration, sleep};
+use stormglass_lab::world::disk::{DiskConfig, DiskId};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
 
 const RPC: u16 = 19998;
 const JOURNAL: u16 = 19200;
@@ -101,7 +101,7 @@ impl Cluster {
         let master = Master::new(config, Arc::new(Shelf), self.observers[n].clone());
         let ends = self.ends.clone();
         let program = async move {
-            let ended = master.run(async { stormglass::rt::signal::terminated().await.unwrap_or(()) }).await;
+            let ended = master.run(async { stormglass_lab::rt::signal::terminated().await.unwrap_or(()) }).await;
             lock(&ends).push(format!("{n}: {ended:?}"));
         };
         self.processes[n] = Some(self.lab.world.start(self.hosts[n], "master", Box::pin(program)).unwrap());

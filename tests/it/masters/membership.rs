@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use stormglass::base::lock;
-use stormglass::rt::time::Duration;
-use stormglass::stack::observe::Role;
-use stormglass::stack::wire::FsResult;
-use stormglass::stack::wire::master::{Admin, MasterAnswer, MasterRequest};
+use stormglass_cache::observe::Role;
+use stormglass_cache::wire::FsResult;
+use stormglass_cache::wire::master::{Admin, MasterAnswer, MasterRequest};
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::Duration;
 
 use super::cluster::{Cluster, SOON, small};
 

@@ -6,13 +6,13 @@ mod workers;
 
 use std::collections::BTreeSet;
 
-use stormglass::base::{Seed, SimTime, lock};
-use stormglass::rt::time::Duration;
-use stormglass::stack::master::RaftTimes;
-use stormglass::stack::observe::Role;
-use stormglass::stack::wire::master::{Change, MasterAnswer, MasterRequest};
-use stormglass::stack::wire::{FsError, MountOptions, OpId};
-use stormglass::world::disk::{DiskFault, Odds, Pages};
+use stormglass_cache::master::RaftTimes;
+use stormglass_cache::observe::Role;
+use stormglass_cache::wire::master::{Change, MasterAnswer, MasterRequest};
+use stormglass_cache::wire::{FsError, MountOptions, OpId};
+use stormglass_lab::base::{Seed, SimTime, lock};
+use stormglass_lab::rt::time::Duration;
+use stormglass_lab::world::disk::{DiskFault, Odds, Pages};
 
 use cluster::{Acked, Cluster, SOON, fast, small};
 
@@ -342,7 +342,7 @@ fn the_planted_standby_answers_what_it_has() {
     let acked = c.write("d", 1);
     c.run_till(SOON, "a write", |_| lock(&acked).len() == 1);
     assert!(matches!(c.ask_one(standby, stat("/d0")).result, Err(FsError::NotLeader { .. } | FsError::Unavailable(_))));
-    let _plant = stormglass::base::planted::plant(&[stormglass::base::planted::Bug::StandbyReads]).unwrap();
+    let _plant = stormglass_planted::plant(&[stormglass_planted::Bug::StandbyReads]).unwrap();
     assert_eq!(c.ask_one(standby, stat("/d0")).result, Err(FsError::NotFound("/d0".into())));
 }
 

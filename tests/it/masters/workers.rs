@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Mutex};
 
-use stormglass::base::lock;
-use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, WorkerCommand};
-use stormglass::stack::wire::{BlockId, Medium, OpId, TierUsage, WorkerAddress};
+use stormglass_cache::wire::master::{Change, MasterAnswer, MasterReply, MasterRequest, WorkerCommand};
+use stormglass_cache::wire::{BlockId, Medium, OpId, TierUsage, WorkerAddress};
+use stormglass_lab::base::lock;
+use stormglass_lab::rt::time::{Duration, sleep};
 
 use super::cluster::{Caller, Cluster, SOON, fast};
 

@@ -6,8 +6,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use stormglass::stack::ufs::{Expendable, Modes, Removal, Target, UfsError, UnderStore};
-use stormglass::stack::wire::{Attributes, MountInfo, MountOptions, UfsRef};
+use stormglass_cache::ufs::{Expendable, Modes, Removal, Target, UfsError, UnderStore};
+use stormglass_cache::wire::{Attributes, MountInfo, MountOptions, UfsRef};
 use stormglass_cache_serve::stores::AllStores;
 
 use crate::stores::table::Leader;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use stormglass::rt::time::Duration;
-use stormglass::stack::client::{FileSystemClient, run_words};
-use stormglass::stack::fuse::NodeId;
+use stormglass_cache::client::{FileSystemClient, run_words};
+use stormglass_cache::fuse::NodeId;
+use stormglass_lab::rt::time::Duration;
 
 use super::Jindo;
 

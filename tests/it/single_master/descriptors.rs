@@ -1,6 +1,6 @@
 //! A call on a descriptor acts on the open file, whatever another mount has done to its name.
 
-use stormglass::stack::fuse::posix::{Owner, Posix, SetAttr};
+use stormglass_cache::fuse::posix::{Owner, Posix, SetAttr};
 
 use super::*;
 

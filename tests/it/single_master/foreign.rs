@@ -11,7 +11,7 @@ fn a_rename_keeps_an_object_that_came_after_the_copy() {
     jindo.fuse(|fuse| async move {
         let add = async {
             while store.with_bucket("data", |bucket| bucket.get("d/moved/b.bin").is_none()) {
-                stormglass::rt::time::sleep(Duration::from_micros(100)).await;
+                stormglass_lab::rt::time::sleep(Duration::from_micros(100)).await;
             }
             store.with_bucket("data", |bucket| bucket.seed("data", "d/sub/late", 3, 0));
         };

@@ -1,8 +1,8 @@
 //! The blocks that a mount has staged are freed once that mount is dead, and not before.
 
-use stormglass::rt::time::sleep;
-use stormglass::stack::fuse::posix::{Owner, Posix};
-use stormglass::stack::wire::master::{LEASE, STAGING_PREFIX, is_staged};
+use stormglass_cache::fuse::posix::{Owner, Posix};
+use stormglass_cache::wire::master::{LEASE, STAGING_PREFIX, is_staged};
+use stormglass_lab::rt::time::sleep;
 
 use super::*;
 

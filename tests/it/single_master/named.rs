@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use stormglass::base::Stream;
-use stormglass::rt::fs::unix;
+use stormglass_lab::base::Stream;
+use stormglass_lab::rt::fs::unix;
 
 use super::*;
 

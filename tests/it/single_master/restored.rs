@@ -1,7 +1,7 @@
 //! The disks go back to a snapshot with a pending upload, and the bucket does not.
 
-use stormglass::stack::wire::Attributes;
-use stormglass::stack::wire::master::{Admin, PosixChange};
+use stormglass_cache::wire::Attributes;
+use stormglass_cache::wire::master::{Admin, PosixChange};
 
 use super::*;
 

@@ -1,10 +1,10 @@
 //! Work in the bucket that takes several steps, and what interrupts it.
 
-use stormglass::rt::select2;
-use stormglass::rt::time::sleep;
-use stormglass::stack::fuse::posix::{Owner, Posix};
-use stormglass::stack::wire::master::Admin;
-use stormglass::world::disk::DiskFault;
+use stormglass_cache::fuse::posix::{Owner, Posix};
+use stormglass_cache::wire::master::Admin;
+use stormglass_lab::rt::select2;
+use stormglass_lab::rt::time::sleep;
+use stormglass_lab::world::disk::DiskFault;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Changes a store as a leader does, for the tests of the stores themselves.
 
 use bytes::Bytes;
-use stormglass::stack::ufs::{
+use stormglass_cache::ufs::{
     Expendable, Modes, Removal, Target, Temporary, TermFolder, UfsEntry, UfsError, UfsResult, UnderStore, WritableStore,
 };
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use stormglass::base::{Content, Secret};
-use stormglass::rt::time::{Duration, sleep};
-use stormglass::stack::ufs::{Expendable, Modes, Removal, Stores, Target, UfsError, UfsResult, UnderStore};
-use stormglass::stack::wire::{MountInfo, MountOptions};
+use stormglass_cache::ufs::{Expendable, Modes, Removal, Stores, Target, UfsError, UfsResult, UnderStore};
+use stormglass_cache::wire::{MountInfo, MountOptions};
+use stormglass_lab::base::{Content, Secret};
+use stormglass_lab::rt::time::{Duration, sleep};
 
 pub use self::changes::Leader;
 

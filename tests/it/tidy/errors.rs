@@ -4,9 +4,9 @@ use super::Finding;
 use super::code::{Source, is_name};
 
 /// The folders whose errors can reach the trace of a cache scenario.
-const SIMULATED: [&str; 4] = ["src/cache/", "src/kube/", "src/lab/world/", "src/stack/"];
+const SIMULATED: [&str; 4] = ["src/cache-sim/", "src/kube/", "src/lab/world/", "src/cache/"];
 /// Real Alluxio and real processes run on Linux only.
-const LINUX_ONLY: [&str; 2] = ["src/cache/runner/upstream/", "src/cache/runner/live/"];
+const LINUX_ONLY: [&str; 2] = ["src/cache-sim/runner/upstream/", "src/cache-sim/runner/live/"];
 
 /// Finds the places that use the machine's own error numbers.
 pub fn native_errors(source: &Source) -> Vec<Finding> {
@@ -38,6 +38,6 @@ fn native_errors_are_found_in_simulated_code_only() {
         "libc::EAGAIN\nuse libc::{EIO};\nError::from_raw_os_error(5)\ne.raw_os_error()\nerrno::EIO, libc::O_RDWR";
     let lines = |path| Vec::from_iter(native_errors(&Source::new(path, text)).iter().map(|finding| finding.line));
 
-    assert_eq!(lines("src/stack/ufs/local.rs"), [1, 2, 3, 4]);
+    assert_eq!(lines("src/cache/ufs/local.rs"), [1, 2, 3, 4]);
     assert_eq!(lines("src/kernel/linux/io.rs"), [0; 0]);
 }

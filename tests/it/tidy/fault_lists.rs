@@ -9,7 +9,7 @@ use super::code::Source;
 const ALLOWED: [(&str, &str); 3] = [
     ("src/lab/harness/step_kinds/table.rs", ""),
     ("src/programs-kube/storm.rs", "const KINDS"),
-    ("src/cache/storm/losses.rs", "const DESTRUCTIVE"),
+    ("src/cache-sim/storm/losses.rs", "const DESTRUCTIVE"),
 ];
 
 fn is_fault(name: &str) -> bool {

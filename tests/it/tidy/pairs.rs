@@ -122,9 +122,9 @@ fn variants(source: &Source) -> Vec<(usize, &str)> {
 
 /// Violations that neither a test of the oracles nor a planted bug shows.
 pub fn violations(sources: &[Source], planted: &str) -> Vec<Finding> {
-    let Some(home) = sources.iter().find(|source| source.path == "src/cache/oracle/violation.rs") else {
+    let Some(home) = sources.iter().find(|source| source.path == "src/cache-sim/oracle/violation.rs") else {
         return vec![finding(
-            "src/cache/oracle/violation.rs",
+            "src/cache-sim/oracle/violation.rs",
             1,
             "the violations are not where this test looks".into(),
         )];
@@ -132,7 +132,7 @@ pub fn violations(sources: &[Source], planted: &str) -> Vec<Finding> {
     let all = variants(home);
     let shown = |name: &str| {
         let named = [format!("Violation::{name}"), format!("\"{name}\"")];
-        let oracles = sources.iter().filter(|source| source.path.starts_with("src/cache/oracle/"));
+        let oracles = sources.iter().filter(|source| source.path.starts_with("src/cache-sim/oracle/"));
         let in_tests = oracles.map(Source::tests).any(|tests| named.iter().any(|name| tests.contains(name)));
         in_tests || planted.split(|c: char| !c.is_alphanumeric()).any(|word| word == name)
     };
@@ -200,7 +200,7 @@ mod tests {
         let scenarios =
             list(&["scenarios/a.yaml", "scenarios/in/b.yaml", "scenarios/manifests/x/m.yaml", "scenarios/schema.json"]);
         let good = list(&["snapshots/scenarios/a.snap", "snapshots/scenarios/in/b.snap", "snapshots/report/run.snap"]);
-        let sources = [Source::new("src/cache/report/run.rs", "insta::assert_snapshot!(\"run\", text);")];
+        let sources = [Source::new("src/cache-sim/report/run.rs", "insta::assert_snapshot!(\"run\", text);")];
         assert_eq!(paths(&snapshots(&scenarios, &good, &sources)), [""; 0]);
         assert_eq!(paths(&snapshots(&scenarios, &good[1..], &sources)), ["scenarios/a.yaml"]);
         assert_eq!(paths(&snapshots(&scenarios[1..], &good, &sources)), ["snapshots/scenarios/a.snap"]);
@@ -213,9 +213,9 @@ mod tests {
     fn violations_that_nothing_shows_are_found() {
         let text = "pub enum Violation {\n    /// One.\n    A,\n    B { Field: u8 },\n    C {\n        x: u8,\n    },\n    D(u8),\n}\n\
                     impl Violation {\n    E\n}\n#[cfg(test)]\nmod tests { const X: &str = \"A\"; }";
-        let home = || Source::new("src/cache/oracle/violation.rs", text);
+        let home = || Source::new("src/cache-sim/oracle/violation.rs", text);
         assert_eq!(variants(&home()), [(3, "A"), (4, "B"), (5, "C"), (8, "D")]);
-        let tests = Source::new("src/cache/oracle/x.rs", "Violation::C\n#[cfg(test)]\nmod tests { Violation::B }");
+        let tests = Source::new("src/cache-sim/oracle/x.rs", "Violation::C\n#[cfg(test)]\nmod tests { Violation::B }");
         let found = violations(&[home(), tests], "verdict: {violation: [D, DD]}");
         assert_eq!(found.iter().map(|finding| finding.line).collect::<Vec<_>>(), [5]);
         assert_eq!(violations(&[], "").len(), 1);

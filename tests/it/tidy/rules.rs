@@ -18,8 +18,6 @@ const LAYERS: &[(&str, usize)] = &[
     ("trace", 1),
     ("rt", 2),
     ("markers", 3),
-    ("stack", 4),
-    ("kube", 4),
     ("world", 4),
     ("names", 4),
     ("history", 4),
@@ -45,37 +43,47 @@ const LAYERS: &[(&str, usize)] = &[
     ("summary", 19),
     ("seeds", 20),
     ("test", 20),
-    ("main", 22),
+    ("main", 21),
 ];
 
 /// The lab's macros, which are at its root.
 const MACROS: [&str; 3] = ["always", "sometimes", "reachable"];
 
-/// The simulator's package; its folders are layers too.
-const LAB: &str = "src/lab/";
+/// The packages whose folders are layers. Cargo keeps the order among the packages.
+const LAYERED: [&str; 2] = ["src/lab/", "src/cache-sim/"];
 
-/// The package of the runtime API; its folders are layers too.
+/// The package of the runtime API. These are its layers below that API.
 const RT: &str = "src/rt/";
+const BELOW_RT: [&str; 4] = ["base", "credentials", "erased", "trace"];
 
-/// The cache as a system under test; its folders are layers too.
-const CACHE: &str = "src/cache/";
-
-/// Packages on top of the lab, which are no layers of the program.
-const APART: [&str; 6] =
-    ["src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/", "src/pods/", "src/cache-serve/"];
+/// The packages without layers.
+const APART: [&str; 9] = [
+    "src/cache/",
+    "src/cache-serve/",
+    "src/guest/",
+    "src/kernel/",
+    "src/kube/",
+    "src/planted/",
+    "src/pods/",
+    "src/programs/",
+    "src/programs-kube/",
+];
 
 /// Crates that come in by one door, and where it is. Of tokio its I/O traits are everybody's.
 const DOORS: [(&str, &[&str]); 11] = [
-    ("stormglass_lab::", &["src/lib.rs", "src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/"]),
-    ("tokio::", &["src/rt/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/cache-serve/"]),
-    ("openraft::", &["src/rt/rt/raft.rs", "src/stack/master/"]),
-    ("opendal::", &["src/stack/ufs/"]),
+    (
+        "stormglass_lab::",
+        &["src/lib.rs", "src/cache-sim/lib.rs", "src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/"],
+    ),
+    ("tokio::", &["src/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/cache-serve/"]),
+    ("openraft::", &["src/rt/raft.rs", "src/cache/master/"]),
+    ("opendal::", &["src/cache/ufs/"]),
     (
         "hyper::",
         &[
-            "src/rt/rt/hyper_io.rs",
+            "src/rt/hyper_io.rs",
             "src/programs-kube/plane/real/",
-            "src/stack/ufs/",
+            "src/cache/ufs/",
             "src/lab/world/hdfs/",
             "src/lab/world/s3/",
             "src/lab/world/web/",
@@ -87,9 +95,9 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/cache-serve/status.rs",
         ],
     ),
-    ("tracing_subscriber::", &["src/rt/rt/log.rs", "src/cache-serve/process.rs", "src/cache/runner/start.rs"]),
+    ("tracing_subscriber::", &["src/rt/log.rs", "src/cache-serve/process.rs", "src/cache-sim/runner/start.rs"]),
     ("rand_xoshiro::", &["src/rt/base/seed.rs"]),
-    ("clap::", &["src/cli/", "src/kube/kubectl/", "src/cache-serve/"]),
+    ("clap::", &["src/cli/", "src/cache-sim/search/results.rs", "src/kube/kubectl/", "src/cache-serve/"]),
     ("indicatif::", &["src/cli/"]),
     ("rustyline::", &["src/cli/shell/typist.rs"]),
     ("signal_hook::", &["src/cli/os.rs"]),
@@ -114,13 +122,17 @@ fn finding(source: &Source, at: usize, what: String) -> Finding {
 
 /// The layer of a file of the library or the program, and how deep its module stands in the crate.
 fn layer(path: &str) -> Option<(&str, usize)> {
-    if ["src/lab/build.rs", "src/cache/mod.rs"].contains(&path) || APART.iter().any(|package| path.starts_with(package))
-    {
+    if path == "src/lab/build.rs" || APART.iter().any(|package| path.starts_with(package)) {
         return None;
     }
-    let inside = [RT, LAB, CACHE, "src/"].iter().find_map(|root| path.strip_prefix(root))?.strip_suffix(".rs")?;
+    let mut roots = LAYERED.into_iter().chain([RT, "src/"]);
+    let inside = roots.find_map(|root| path.strip_prefix(root))?.strip_suffix(".rs")?;
+
     let names: Vec<&str> = inside.split('/').filter(|name| *name != "mod").collect();
-    names.first().filter(|_| names.last() != Some(&"lib")).map(|name| (*name, names.len()))
+    let first = *names.first().filter(|_| names.last() != Some(&"lib"))?;
+
+    // The runtime API is the top layer of its package, and may import all of it.
+    (!path.starts_with(RT) || BELOW_RT.contains(&first)).then_some((first, names.len()))
 }
 
 /// The names right after a path's beginning: one, or several in braces; empty for anything else, such as `*`.
@@ -161,12 +173,14 @@ pub fn imports(source: &Source) -> Vec<Finding> {
         // What begins with `__` is for a macro that this file exports.
         let other = |name: &&str| *name != own && !name.starts_with("__") && !MACROS.contains(name);
         let path = &source.code[at + root.len()..];
-        for name in names(path.strip_prefix("cache::").unwrap_or(path)).into_iter().filter(other) {
+        for name in names(path).into_iter().filter(other) {
             let what = match rank(name) {
                 _ if own == "main" && name == "cli" => continue,
                 None => format!("`{root}{name}` names no layer: import by the path of a layer"),
                 Some(_) if own == "main" => "main calls cli and nothing else".into(),
-                Some(other) if other >= own_rank => format!("`{own}` must not import `{name}`: {}", remedy(own, name)),
+                Some(other) if other >= own_rank => {
+                    format!("`{own}` must not import `{name}`: move the shared piece to a lower layer")
+                }
                 Some(_) => continue,
             };
             found.push(finding(source, at, what));
@@ -174,15 +188,6 @@ pub fn imports(source: &Source) -> Vec<Finding> {
     }
     found.extend(upwards(source, own, depth));
     found
-}
-
-fn remedy(own: &str, name: &str) -> String {
-    let sealed = ["stack", "kube", "world"];
-    if sealed.contains(&own) && sealed.contains(&name) {
-        return "move what both need to a lower layer, or join them in deployment; a test that needs both belongs in tests/it"
-            .into();
-    }
-    "a layer imports only from its left; move the shared piece down".into()
 }
 
 /// Other layers reached by `super::` up to the crate's root.
@@ -300,27 +305,26 @@ mod tests {
 
     #[test]
     fn imports_from_the_right_are_found() {
-        let rows: [(&str, &str, &[usize]); 22] = [
-            ("src/cache/scenario/load.rs", "use crate::cache::storm::plan;", &[1]),
-            ("src/cache/oracle/rows.rs", "use crate::deployment::cluster::Cluster;", &[1]),
-            ("src/rt/rt/time.rs", "use crate::base::SimTime;\nuse crate::trace::Event;", &[]),
-            ("src/rt/rt/time.rs", "use crate::rt::task;", &[]),
-            ("src/base/ids.rs", "\nuse crate::trace::Event;", &[2]),
-            ("src/stack/mod.rs", "use crate::world::lab::Lab;", &[1]),
-            ("src/stack/mod.rs", "// crate::world\nlet x = \"crate::world\";", &[]),
-            ("src/kube/mod.rs", "fn f(x: crate::stack::X) {}", &[1]),
-            ("src/lab/world/disk/tests.rs", "mod tests { use crate::kube::X; }", &[1]),
-            ("src/cache/oracle/judge.rs", "use crate::{base::SimTime, stack::wire::{A, sim}};", &[]),
-            ("src/cache/oracle/judge.rs", "use crate::{\n    base::SimTime,\n    sim,\n};", &[1]),
-            ("src/cache/oracle/judge.rs", "use crate::*;", &[1]),
-            ("src/cache/oracle/judge.rs", "pub(crate) use a_crate::sim;", &[]),
+        let rows: [(&str, &str, &[usize]); 21] = [
+            ("src/cache-sim/scenario/load.rs", "use crate::storm::plan;", &[1]),
+            ("src/cache-sim/oracle/rows.rs", "use crate::deployment::cluster::Cluster;", &[1]),
+            ("src/rt/time.rs", "use crate::base::SimTime;\nuse crate::trace::Event;", &[]),
+            ("src/rt/time.rs", "use crate::task;", &[]),
+            ("src/rt/base/ids.rs", "\nuse crate::trace::Event;", &[2]),
+            ("src/rt/trace/event.rs", "use crate::time;", &[1]),
+            ("src/lab/names/mod.rs", "// crate::world\nlet x = \"crate::world\";", &[]),
+            ("src/lab/names/mod.rs", "fn f(x: crate::world::X) {}", &[1]),
+            ("src/lab/world/disk/tests.rs", "mod tests { use crate::sim::X; }", &[1]),
+            ("src/cache-sim/oracle/judge.rs", "use crate::{base::SimTime, world::disk::{A, sim}};", &[]),
+            ("src/cache-sim/oracle/judge.rs", "use crate::{\n    base::SimTime,\n    sim,\n};", &[1]),
+            ("src/cache-sim/oracle/judge.rs", "use crate::*;", &[1]),
+            ("src/cache-sim/oracle/judge.rs", "pub(crate) use a_crate::sim;", &[]),
             ("src/cli/mod.rs", "use crate::helper;", &[1]),
             ("src/cli/mod.rs", "use crate::test::Test;", &[1]),
-            ("src/cli/mod.rs", "use crate::cache::{oracle, runner};", &[]),
             ("src/extra/mod.rs", "", &[1]),
-            ("src/stack/ufs/web.rs", "use super::super::super::world::Lab;", &[1]),
-            ("src/stack/ufs/web.rs", "use super::super::wire::{world, rt};", &[]),
-            ("src/base/mod.rs", "mod tests { use super::*; }", &[]),
+            ("src/lab/names/fs/file.rs", "use super::super::super::world::Lab;", &[1]),
+            ("src/lab/names/fs/file.rs", "use super::super::net::{world, rt};", &[]),
+            ("src/rt/base/mod.rs", "mod tests { use super::*; }", &[]),
             ("src/main.rs", "stormglass::cli::main()", &[]),
             ("src/main.rs", "use stormglass::{cli, sim};", &[1]),
         ];
@@ -331,7 +335,8 @@ mod tests {
 
     #[test]
     fn layers_know_each_other_as_the_design_says() {
-        let order = ["base", "trace", "rt", "stack", "kube", "world", "oracle", "scenario", "runner", "report", "cli"];
+        let order =
+            ["base", "trace", "rt", "names", "history", "world", "oracle", "scenario", "runner", "report", "cli"];
         for (left, a) in order.iter().enumerate() {
             for (right, b) in order.iter().enumerate() {
                 let peers = (3..6).contains(&left) && (3..6).contains(&right);
@@ -344,9 +349,9 @@ mod tests {
 
     #[test]
     fn crates_that_come_in_elsewhere_are_found() {
-        assert_eq!(lines(doors, "src/rt/rt/net/mod.rs", "use tokio::net::TcpStream;"), [0; 0]);
-        assert_eq!(lines(doors, "src/stack/mod.rs", "use tokio::io::AsyncRead;\nuse tokio::net::TcpStream;"), [2]);
-        assert_eq!(lines(doors, "src/stack/mod.rs", "use tokio::{io, net};"), [1]);
+        assert_eq!(lines(doors, "src/rt/net/mod.rs", "use tokio::net::TcpStream;"), [0; 0]);
+        assert_eq!(lines(doors, "src/cache/lib.rs", "use tokio::io::AsyncRead;\nuse tokio::net::TcpStream;"), [2]);
+        assert_eq!(lines(doors, "src/cache/lib.rs", "use tokio::{io, net};"), [1]);
         assert_eq!(lines(doors, "src/sim/mod.rs", "clap::Parser"), [1]);
         assert_eq!(lines(doors, "tests/it/seam.rs", "tokio::net::TcpStream"), [0; 0]);
     }

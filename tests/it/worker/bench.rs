@@ -6,21 +6,21 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass::base::{Content, HostId, ProcessId, Seed, lock};
-use stormglass::rt::net::TcpListener;
-use stormglass::stack::ufs::WebOptions;
-use stormglass::stack::wire::master::{MasterAnswer, MasterReply, MasterRequest, WorkerCommand};
-use stormglass::stack::wire::rpc::{Channel, Context, MasterProtocol, WorkerProtocol, serve};
-use stormglass::stack::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
-use stormglass::stack::wire::{BlockId, FsError, FsResult, Medium, TierUsage, WorkerAddress, WorkerId};
-use stormglass::stack::worker::Worker;
-use stormglass::stack::worker::config::{Tuning, WorkerConfig};
-use stormglass::stack::worker::store::LevelConfig;
-use stormglass::stack::worker::store::plan::Level;
-use stormglass::world::disk::{DiskConfig, DiskId};
-use stormglass::world::engine::glass::Glass;
-use stormglass::world::lab::Lab;
-use stormglass::world::web::{WebServer, WebTree};
+use stormglass_cache::ufs::WebOptions;
+use stormglass_cache::wire::master::{MasterAnswer, MasterReply, MasterRequest, WorkerCommand};
+use stormglass_cache::wire::rpc::{Channel, Context, MasterProtocol, WorkerProtocol, serve};
+use stormglass_cache::wire::worker::{UfsBlock, WorkerAnswer, WorkerRequest};
+use stormglass_cache::wire::{BlockId, FsError, FsResult, Medium, TierUsage, WorkerAddress, WorkerId};
+use stormglass_cache::worker::Worker;
+use stormglass_cache::worker::config::{Tuning, WorkerConfig};
+use stormglass_cache::worker::store::LevelConfig;
+use stormglass_cache::worker::store::plan::Level;
+use stormglass_lab::base::{Content, HostId, ProcessId, Seed, lock};
+use stormglass_lab::rt::net::TcpListener;
+use stormglass_lab::world::disk::{DiskConfig, DiskId};
+use stormglass_lab::world::engine::glass::Glass;
+use stormglass_lab::world::lab::Lab;
+use stormglass_lab::world::web::{WebServer, WebTree};
 
 use super::BLOCK;
 

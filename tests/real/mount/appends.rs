@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use stormglass::base::Content;
+use stormglass_lab::base::Content;
 
 use super::bash;
 use crate::up::{Up, stdout, stormglass, until};

@@ -11,7 +11,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
-use stormglass::base::{Content, Seed, Stream};
+use stormglass_lab::base::{Content, Seed, Stream};
 
 use crate::up::{Up, until};
 

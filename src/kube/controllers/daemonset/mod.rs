@@ -20,9 +20,9 @@ use super::revision::{History, Known, hash_of, history};
 use super::setback::Setbacks;
 use super::shared::{Seen, Shared, feed, work};
 use crate::base::lock;
-use crate::kube::client::{ApiError, EventRecorder, EventType, InformerEvent, QueueConfig, WorkQueue};
-use crate::kube::clock;
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, EventRecorder, EventType, InformerEvent, QueueConfig, WorkQueue};
+use crate::clock;
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant};
 

@@ -13,10 +13,10 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use k8s_openapi::jiff::Timestamp;
 
 use super::template::{REVISION, pod as pod_for, target, tolerate};
-use crate::kube::controllers::meta::{label, moment, name, terminating};
-use crate::kube::controllers::node::taints;
-use crate::kube::controllers::pod::{is_available, is_finished, is_ready};
-use crate::kube::matching::{pod_selects_node, untolerated};
+use crate::controllers::meta::{label, moment, name, terminating};
+use crate::controllers::node::taints;
+use crate::controllers::pod::{is_available, is_finished, is_ready};
+use crate::matching::{pod_selects_node, untolerated};
 
 /// What the decision is made from.
 #[derive(Clone, Copy)]

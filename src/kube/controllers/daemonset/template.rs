@@ -8,9 +8,9 @@ use k8s_openapi::api::core::v1::{
     Affinity, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec,
 };
 
-use crate::kube::controllers::meta::{controller_ref, name, namespace};
-use crate::kube::controllers::pod::{from_template, node_name, set_label, spec_mut};
-use crate::kube::controllers::taints::{
+use crate::controllers::meta::{controller_ref, name, namespace};
+use crate::controllers::pod::{from_template, node_name, set_label, spec_mut};
+use crate::controllers::taints::{
     DISK_PRESSURE, MEMORY_PRESSURE, NETWORK_UNAVAILABLE, NOT_READY, PID_PRESSURE, UNREACHABLE, UNSCHEDULABLE, forgive,
 };
 

@@ -19,9 +19,9 @@ use super::claim::{claim, concerned};
 use super::meta::{claimable, controlled_by, name, namespace, owner_key, uid};
 use super::replicaset::plan::desired;
 use super::shared::{Shared, absent_is_fine, feed, only, work};
-use crate::kube::client::{ApiError, EventRecorder, EventType, Patch, QueueConfig, WorkQueue};
-use crate::kube::clock;
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, EventRecorder, EventType, Patch, QueueConfig, WorkQueue};
+use crate::clock;
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 
@@ -48,7 +48,7 @@ pub async fn run(shared: Shared, config: DeploymentConfig) -> Infallible {
     // Recreate waits for the last old pod to go.
     let sets = shared.replica_sets.clone();
     feed(&scope, &shared.pods, &queue, move |event| {
-        let gone = matches!(event, crate::kube::client::InformerEvent::Deleted(_));
+        let gone = matches!(event, crate::client::InformerEvent::Deleted(_));
         let set = owner_key(&event.object().metadata, "ReplicaSet").filter(|_| gone).and_then(|key| sets.get_key(&key));
         set.and_then(|set| owner_key(&set.metadata, "Deployment")).into_iter().collect()
     });

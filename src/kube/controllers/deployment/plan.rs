@@ -15,9 +15,9 @@ use super::sets::{
     self, DESIRED, asked, available, fences, max_unavailable, recreates, replicas, resized, revision, room_for_new,
 };
 use super::status::{complete, counted, judge_available, judge_progress};
-use crate::kube::controllers::meta::{controlled_by, name, terminating};
-use crate::kube::controllers::pod::is_finished;
-use crate::kube::controllers::replicaset::plan::desired;
+use crate::controllers::meta::{controlled_by, name, terminating};
+use crate::controllers::pod::is_finished;
+use crate::controllers::replicaset::plan::desired;
 
 /// What the decision is made from.
 #[derive(Debug, Clone, Copy)]

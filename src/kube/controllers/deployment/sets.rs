@@ -10,9 +10,9 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::kube::controllers::hash::hash;
-use crate::kube::controllers::meta::{controller_ref, moment, name, namespace};
-use crate::kube::controllers::replicaset::plan::{desired, template};
+use crate::controllers::hash::hash;
+use crate::controllers::meta::{controller_ref, moment, name, namespace};
+use crate::controllers::replicaset::plan::{desired, template};
 
 /// Label of a set and its pods: the hash of the template.
 pub const HASH: &str = "pod-template-hash";

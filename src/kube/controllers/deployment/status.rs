@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
 use super::sets::{asked, available, max_unavailable, replicas, status as of_set};
-use crate::kube::controllers::meta::{after, between, moment, name, seconds};
+use crate::controllers::meta::{after, between, moment, name, seconds};
 
 /// No deadline: upstream's `math.MaxInt32`.
 const NO_DEADLINE: i32 = i32::MAX;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::records::{DnsSink, Records, publish, records};
 use crate::base::boxed::boxed_call;
-use crate::kube::client::{Client, Informer};
+use crate::client::{Client, Informer};
 use crate::rt::time::{Duration, sleep};
 
 /// Numbers of the DNS server.

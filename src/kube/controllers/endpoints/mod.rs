@@ -15,9 +15,9 @@ use kube::core::params::DeleteParams;
 
 use super::meta::{label, namespace};
 use super::shared::{Shared, absent_is_fine, feed, work};
-use crate::kube::client::{ApiError, Informer, InformerEvent, QueueConfig, WorkQueue};
-use crate::kube::kind::{ApiObject, ObjectKey};
-use crate::kube::matching::Labels;
+use crate::client::{ApiError, Informer, InformerEvent, QueueConfig, WorkQueue};
+use crate::kind::{ApiObject, ObjectKey};
+use crate::matching::Labels;
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 pub use records::DnsSink;

@@ -14,8 +14,8 @@ use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::kube::controllers::meta::{controller_ref, name, namespace, terminating, uid};
-use crate::kube::controllers::pod::{is_finished, is_ready, node_name, set_label};
+use crate::controllers::meta::{controller_ref, name, namespace, terminating, uid};
+use crate::controllers::pod::{is_finished, is_ready, node_name, set_label};
 
 /// Label of a slice: its service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";

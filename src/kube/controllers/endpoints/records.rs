@@ -12,7 +12,7 @@ use std::time::Duration;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 
 use super::plan::SERVICE_NAME;
-use crate::kube::controllers::meta::{label, namespace};
+use crate::controllers::meta::{label, namespace};
 
 /// Names and what they resolve to, addresses in order.
 pub type Records = BTreeMap<String, Vec<IpAddr>>;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
-use crate::kube::controllers::meta::{has_finalizer, name, namespace, terminating, uid};
+use crate::controllers::meta::{has_finalizer, name, namespace, terminating, uid};
 
 /// Finalizer: the dependents go first.
 pub const FOREGROUND: &str = "foregroundDeletion";

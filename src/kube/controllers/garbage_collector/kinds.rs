@@ -11,9 +11,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::graph::Identity;
-use crate::kube::client::{ApiError, Client, Informer, InformerEvent, JSON, Patch};
-use crate::kube::json;
-use crate::kube::kind::ApiObject;
+use crate::client::{ApiError, Client, Informer, InformerEvent, JSON, Patch};
+use crate::json;
+use crate::kind::ApiObject;
 use crate::rt::chan::mpsc;
 use crate::rt::task::Scope;
 

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use self::graph::{Action, FOREGROUND, Graph, Identity, ORPHAN};
 use self::kinds::{Event, Objects};
 use super::meta::{has_finalizer, without_finalizer};
-use crate::kube::client::{ApiError, QueueConfig, WorkQueue};
+use crate::client::{ApiError, QueueConfig, WorkQueue};
 use crate::rt::{Either, select2};
 
 /// Runs the controller over the kinds of `objects`.

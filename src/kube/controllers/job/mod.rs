@@ -18,9 +18,9 @@ use super::expectations::Expectations;
 use super::meta::{controlled_by, has_finalizer, name, namespace, owner_key, uid, without_finalizer};
 use super::shared::{Seen, Shared, absent_is_fine, feed, only, work};
 use crate::base::lock;
-use crate::kube::client::{ApiError, EventRecorder, EventType, Patch, QueueConfig, WorkQueue};
-use crate::kube::clock;
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, EventRecorder, EventType, Patch, QueueConfig, WorkQueue};
+use crate::clock;
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant};
 

@@ -12,10 +12,10 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::controllers::meta::{
+use crate::controllers::meta::{
     after, between, controller_ref, has_finalizer, moment, name, namespace, seconds, terminating, uid,
 };
-use crate::kube::controllers::pod::{from_template, is_active, is_finished, is_ready, phase, set_label};
+use crate::controllers::pod::{from_template, is_active, is_finished, is_ready, phase, set_label};
 
 /// Keeps a pod's object until its end is counted.
 pub const TRACKING: &str = "batch.kubernetes.io/job-tracking";
@@ -296,7 +296,7 @@ fn ended(pod: &Pod) -> Timestamp {
     let statuses = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     let terminated = statuses.filter_map(|status| status.state.as_ref()?.terminated.as_ref());
     let last = terminated.filter_map(|ended| moment(ended.finished_at.as_ref())).max();
-    let condition = || moment(crate::kube::controllers::pod::condition(pod, "Ready")?.last_transition_time.as_ref());
+    let condition = || moment(crate::controllers::pod::condition(pod, "Ready")?.last_transition_time.as_ref());
     let created = || moment(pod.metadata.creation_timestamp.as_ref());
     last.or_else(condition).or_else(created).unwrap_or(Timestamp::MIN)
 }

@@ -10,8 +10,8 @@ use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::controllers::meta::{between, moment};
-use crate::kube::controllers::node::condition;
+use crate::controllers::meta::{between, moment};
+use crate::controllers::node::condition;
 use crate::rt::time::Instant;
 
 /// Conditions that the controller sets to Unknown, in upstream's order.

@@ -23,9 +23,9 @@ use super::meta::{name, namespace, uid};
 use super::node::taints;
 use super::pod::{condition, node_name};
 use super::shared::{Shared, absent_is_fine};
-use crate::kube::client::{ApiError, EventRecorder, EventType, InformerEvent, Patch};
-use crate::kube::clock;
-use crate::kube::release::Release;
+use crate::client::{ApiError, EventRecorder, EventType, InformerEvent, Patch};
+use crate::clock;
+use crate::release::Release;
 use crate::rt::time::{Duration, Instant, sleep_until};
 use crate::rt::{Either, select2};
 

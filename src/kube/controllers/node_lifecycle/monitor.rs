@@ -13,9 +13,9 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::health::{Clock, Grace, Health};
 use super::zones::{Rates, Shift, Zones};
-use crate::kube::controllers::meta::name;
-use crate::kube::controllers::node::{condition, taints, zone};
-use crate::kube::controllers::taints::{
+use crate::controllers::meta::name;
+use crate::controllers::node::{condition, taints, zone};
+use crate::controllers::taints::{
     DISK_PRESSURE, MEMORY_PRESSURE, NETWORK_UNAVAILABLE, NOT_READY, PID_PRESSURE, UNREACHABLE, UNSCHEDULABLE, same,
     taint,
 };

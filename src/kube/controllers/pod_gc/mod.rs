@@ -17,8 +17,8 @@ use self::plan::{Limits, Quarantine, Reason};
 use super::meta::{name, namespace, uid};
 use super::pod::{is_finished, node_name};
 use super::shared::{Shared, absent_is_fine, only};
-use crate::kube::client::{ApiError, Patch};
-use crate::kube::clock;
+use crate::client::{ApiError, Patch};
+use crate::clock;
 use crate::rt::time::{Duration, Instant, interval};
 
 /// Numbers of the controller.

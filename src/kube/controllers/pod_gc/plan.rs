@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
 
-use crate::kube::controllers::meta::{moment, name, terminating};
-use crate::kube::controllers::node::{is_ready, taints};
-use crate::kube::controllers::pod::{is_finished, node_name, phase};
-use crate::kube::controllers::taints::OUT_OF_SERVICE;
+use crate::controllers::meta::{moment, name, terminating};
+use crate::controllers::node::{is_ready, taints};
+use crate::controllers::pod::{is_finished, node_name, phase};
+use crate::controllers::taints::OUT_OF_SERVICE;
 use crate::rt::time::Instant;
 
 /// Thresholds and times.

@@ -13,8 +13,8 @@ use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::controllers::meta::{between, controller_ref, moment, name, namespace, seconds, terminating, uid};
-use crate::kube::controllers::pod::{
+use crate::controllers::meta::{between, controller_ref, moment, name, namespace, seconds, terminating, uid};
+use crate::controllers::pod::{
     from_template, is_active, is_available, is_finished, is_ready, node_name, phase, ready_since,
 };
 

@@ -7,8 +7,8 @@ use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, Pod, PodTemplateSpec, Volume,
 };
 
-use crate::kube::controllers::meta::{controller_ref, name, namespace};
-use crate::kube::controllers::pod::{from_template, set_label, spec_mut};
+use crate::controllers::meta::{controller_ref, name, namespace};
+use crate::controllers::pod::{from_template, set_label, spec_mut};
 
 /// Label with the pod's own name, so that a service can select one member.
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";

@@ -21,9 +21,9 @@ use super::pod::is_finished;
 use super::revision::{History, history, outdated, template};
 use super::setback::Setbacks;
 use super::shared::{Shared, absent_is_fine, feed, work};
-use crate::kube::client::{ApiError, EventRecorder, EventType, QueueConfig, WorkQueue};
-use crate::kube::clock;
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, EventRecorder, EventType, QueueConfig, WorkQueue};
+use crate::clock;
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::{Duration, Instant};
 

@@ -12,8 +12,8 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
 use k8s_openapi::jiff::Timestamp;
 
 use super::identity;
-use crate::kube::controllers::meta::{after, between, label, name, seconds, terminating};
-use crate::kube::controllers::pod::{is_available, is_finished, is_running_and_ready, phase, ready_since};
+use crate::controllers::meta::{after, between, label, name, seconds, terminating};
+use crate::controllers::pod::{is_available, is_finished, is_running_and_ready, phase, ready_since};
 
 /// A revision of the set's template.
 #[derive(Debug, Clone, PartialEq)]

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Pod, Taint, Toleration};
 
-use crate::kube::controllers::meta::{name, namespace, uid};
-use crate::kube::controllers::pod::node_name;
-use crate::kube::matching::tolerates;
+use crate::controllers::meta::{name, namespace, uid};
+use crate::controllers::pod::node_name;
+use crate::matching::tolerates;
 use crate::rt::time::Instant;
 
 /// Namespace and name.

@@ -16,8 +16,8 @@ use super::meta::{name, namespace, terminating, uid};
 use super::node::taints;
 use super::pod::node_name;
 use super::shared::{Shared, absent_is_fine};
-use crate::kube::client::{ApiError, EventRecorder, EventType, InformerEvent, Patch};
-use crate::kube::clock;
+use crate::client::{ApiError, EventRecorder, EventType, InformerEvent, Patch};
+use crate::clock;
 use crate::rt::time::{Duration, Instant, sleep, sleep_until};
 use crate::rt::{Either, select2};
 

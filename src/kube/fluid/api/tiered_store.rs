@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-use crate::kube::quantity::{Fraction, Quantity};
+use crate::quantity::{Fraction, Quantity};
 
 /// `spec.tieredstore`.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{NodeSelector, ResourceRequirements, Toleration, Volume, VolumeMount};
 
-use crate::kube::fluid::api::{
+use crate::fluid::api::{
     AlluxioRuntimeSpec, Dataset, Fuse, GooseFsRuntimeSpec, JindoPart, JindoRuntimeSpec, Master, Placement, TieredStore,
     Worker,
 };
-use crate::kube::fluid::backup::{BackupLocation, Place};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::Profile;
+use crate::fluid::backup::{BackupLocation, Place};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::Profile;
 
 /// Ports of the masters and workers. In a network of their own they are those of the stack; with the node's network
 /// they are handed out from the flavor's range, in the order of these fields.
@@ -276,7 +276,7 @@ impl Blueprint {
         (0..self.masters).map(|i| format!("{set}-{i}")).collect()
     }
 
-    /// `default-hbase`: value of [`labels::DATASET`](crate::kube::fluid::labels::DATASET).
+    /// `default-hbase`: value of [`labels::DATASET`](crate::fluid::labels::DATASET).
     pub fn dataset_label(&self) -> String {
         format!("{}-{}", self.namespace, self.name)
     }

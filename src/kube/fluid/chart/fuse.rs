@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use super::blueprint::Blueprint;
 use super::memory;
 use super::pods::{self, container, metadata, own_volumes, template};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::labels;
-use crate::kube::fluid::profile::{FuseNodes, WorkerSet};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::labels;
+use crate::fluid::profile::{FuseNodes, WorkerSet};
 
 /// The DaemonSet.
 pub fn set(b: &Blueprint) -> Value {

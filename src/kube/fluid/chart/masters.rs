@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::blueprint::Blueprint;
 use super::pods::{self, container, field, metadata, own_volumes, template};
 use super::properties::JOURNAL;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::WorkerSet;
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::WorkerSet;
 
 /// Variable with the file that a master begins from if its journal is empty.
 pub const JOURNAL_BACKUP: &str = "JOURNAL_BACKUP";

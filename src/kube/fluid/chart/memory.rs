@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::blueprint::{Blueprint, Part};
-use crate::kube::fluid::api::MediumType;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::matching::amount;
+use crate::fluid::api::MediumType;
+use crate::fluid::flavor::Flavor;
+use crate::matching::amount;
 
 const MEMORY: &str = "memory";
 

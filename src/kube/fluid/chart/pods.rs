@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::blueprint::{Blueprint, Part};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::{images, labels};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::{images, labels};
 
 /// Labels of a role's pods; [`selector`] is the part of them that never changes. Only workers tell their dataset: they keep
 /// away from pods that do, and the Alluxio document shows workers beside masters and fuses.
@@ -96,7 +96,7 @@ pub fn field(name: &str, path: &str) -> Value {
 
 /// The directories of the tiers as volumes and mounts. A level of memory on an `emptyDir` lives in memory.
 pub fn tiers(b: &Blueprint) -> (Vec<Value>, Vec<Value>) {
-    use crate::kube::fluid::api::{MediumType, VolumeType};
+    use crate::fluid::api::{MediumType, VolumeType};
     let dirs = b.tiers.levels.iter().flat_map(|level| {
         level.dirs().into_iter().map(move |(path, bytes)| {
             let source = match (level.volume_type, level.mediumtype) {

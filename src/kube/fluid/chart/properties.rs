@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use stormglass_planted::Bug;
 
 use super::blueprint::{Blueprint, Part};
 use super::pods::{metadata, tier_dir};
-use crate::base::planted::Bug;
-use crate::kube::fluid::api::MediumType;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::quantity::Fraction;
+use crate::fluid::api::MediumType;
+use crate::fluid::flavor::Flavor;
+use crate::quantity::Fraction;
 
 type Properties = BTreeMap<String, String>;
 

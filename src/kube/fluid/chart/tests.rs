@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::kube::fluid::api::{AlluxioRuntimeSpec, Dataset, GooseFsRuntimeSpec, JindoRuntimeSpec};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::Profile;
+use crate::fluid::api::{AlluxioRuntimeSpec, Dataset, GooseFsRuntimeSpec, JindoRuntimeSpec};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::Profile;
 
 fn dataset(name: &str, spec: Value) -> Dataset {
     let object = json!({
@@ -147,7 +147,7 @@ fn three_masters_are_one_group_and_one_is_alone() {
 
 #[test]
 fn the_planted_default_makes_three_clusters_of_three_masters() {
-    use crate::base::planted::{Bug, plant};
+    use stormglass_planted::{Bug, plant};
     let Ok(_plant) = plant(&[Bug::JournalLeftLocal]) else { return };
     let options = config(&alluxio())["ALLUXIO_JAVA_OPTS"].to_string();
     assert!(options.contains("-Dalluxio.master.journal.type=UFS") && !options.contains("embedded"), "{options}");
@@ -200,7 +200,7 @@ fn a_pod_of_alluxio_has_two_containers_and_one_of_goosefs_has_one() {
 
 #[test]
 fn exclusive_workers_repel_those_of_any_dataset_and_shared_ones_only_the_exclusive() {
-    use crate::kube::fluid::api::Placement;
+    use crate::fluid::api::Placement;
     let apart = |placement| {
         let objects = Blueprint { placement, ..alluxio() }.objects();
         let pod = &find(&objects, "StatefulSet", "hbase-worker")["spec"]["template"]["spec"];
@@ -245,6 +245,6 @@ fn who_mounts_a_volume_goes_where_its_fuse_may_run() {
     assert_eq!(term, &json!([{ "key": "disk", "operator": "In", "values": ["fast"] }]));
     // The node plugin knows the label by which a fuse pod comes to a node.
     b.name = "n".repeat(60);
-    let label = &b.persistent_volume()["spec"]["csi"]["volumeAttributes"][crate::kube::csi::fluid::FUSE_LABEL];
+    let label = &b.persistent_volume()["spec"]["csi"]["volumeAttributes"][crate::csi::fluid::FUSE_LABEL];
     assert_eq!(label, "fluid.io/f-u-1");
 }

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::blueprint::Blueprint;
 use super::pods::metadata;
-use crate::kube::csi::fluid::{FLUID_PATH, FUSE_LABEL, MOUNT_TYPE};
-use crate::kube::fluid::labels;
+use crate::csi::fluid::{FLUID_PATH, FUSE_LABEL, MOUNT_TYPE};
+use crate::fluid::labels;
 
 /// Name of Fluid's CSI driver.
 pub const DRIVER: &str = "fuse.csi.fluid.io";

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::blueprint::Blueprint;
 use super::memory;
 use super::pods::{self, container, field, metadata, own_volumes, template};
-use crate::kube::fluid::api::Placement;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::labels;
+use crate::fluid::api::Placement;
+use crate::fluid::flavor::Flavor;
+use crate::fluid::labels;
 
 /// The StatefulSet, with no replicas.
 pub fn stateful_set(b: &Blueprint) -> Value {

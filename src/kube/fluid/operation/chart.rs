@@ -5,11 +5,11 @@
 
 use serde_json::{Value, json};
 
-use crate::kube::fluid::api::{DataBackup, DataLoad, Dataset};
-use crate::kube::fluid::backup::{BackupLocation, Place};
-use crate::kube::fluid::chart::jindo_config;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::images;
+use crate::fluid::api::{DataBackup, DataLoad, Dataset};
+use crate::fluid::backup::{BackupLocation, Place};
+use crate::fluid::chart::jindo_config;
+use crate::fluid::flavor::Flavor;
+use crate::fluid::images;
 
 /// Variable with the paths to load, joined by colons.
 pub const DATA_PATH: &str = "DATA_PATH";

@@ -2,10 +2,10 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::fluid::api::{DataBackup, DataLoad, OperationStatus};
-use crate::kube::fluid::backup::BackupLocation;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::kind::ApiObject;
+use crate::fluid::api::{DataBackup, DataLoad, OperationStatus};
+use crate::fluid::backup::BackupLocation;
+use crate::fluid::flavor::Flavor;
+use crate::kind::ApiObject;
 
 /// How an operation ended.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::fluid::profile::SecondOperation;
+use crate::fluid::profile::SecondOperation;
 
 /// Takes the lock for `name`, or gives who holds it. Taking it again is fine.
 ///

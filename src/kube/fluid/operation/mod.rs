@@ -26,9 +26,9 @@ use super::api::{
 use super::flavor::Flavor;
 use super::probe::{CacheProbe, PodRef, ProbeError};
 use super::profile::{Profile, SecondOperation};
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch, WorkQueue};
-use crate::kube::clock;
-use crate::kube::kind::ObjectKey;
+use crate::client::{ApiError, Client, EventRecorder, EventType, Informer, Patch, WorkQueue};
+use crate::clock;
+use crate::kind::ObjectKey;
 use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use super::chart::{BACKUP_PATH, BACKUP_PVC, DATA_PATH, DATASET_NAME, DATASET_NAMESPACE, NEED_METADATA, PATH_REPLICAS};
-use crate::kube::fluid::backup::{BackupLocation, Place, info};
-use crate::kube::fluid::probe::ProbeError;
-use crate::kube::fluid::tool::CacheTool;
+use crate::fluid::backup::{BackupLocation, Place, info};
+use crate::fluid::probe::ProbeError;
+use crate::fluid::tool::CacheTool;
 use crate::rt::time::{Duration, timeout};
 
 /// How long the look for a path may take: upstream's 30 s.

@@ -13,13 +13,13 @@ use serde_json::{Value, json};
 use super::chart::{backup_pod, backup_pod_name, load_job, load_job_name};
 use super::kind::{OperationKind, Outcome};
 use super::{OperationError, Target};
-use crate::kube::client::{ApiError, Client};
-use crate::kube::clock;
-use crate::kube::fluid::api::{DataBackup, DataLoad};
-use crate::kube::fluid::backup::{BackupLocation, Place};
-use crate::kube::fluid::probe::{CacheProbe, PodRef};
-use crate::kube::fluid::profile::{BackupMaster, Profile};
-use crate::kube::kind::{ApiObject, strict};
+use crate::client::{ApiError, Client};
+use crate::clock;
+use crate::fluid::api::{DataBackup, DataLoad};
+use crate::fluid::backup::{BackupLocation, Place};
+use crate::fluid::probe::{CacheProbe, PodRef};
+use crate::fluid::profile::{BackupMaster, Profile};
+use crate::kind::{ApiObject, strict};
 
 /// How far it is.
 #[derive(Debug, Clone, PartialEq)]

@@ -7,9 +7,9 @@
 //! Fluid never creates a deleted set again. Its round ends at the first step that reads the set, and only some of those steps mark
 //! the dataset as `Failed`: `SyncReplicas` does for Alluxio alone, and JindoFS reads all sets in `SyncRuntime`, which does not.
 
-use crate::kube::fluid::api::{DatasetPhase, RuntimePhase};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::{FuseNodes, HealthRule, Profile};
+use crate::fluid::api::{DatasetPhase, RuntimePhase};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::{FuseNodes, HealthRule, Profile};
 
 /// Pods of one set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

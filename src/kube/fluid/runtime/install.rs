@@ -6,12 +6,12 @@ use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Service};
 use kube::core::params::ListParams;
 use serde_json::Value;
+use stormglass_planted::Bug;
 
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::Bug;
-use crate::kube::client::{ApiError, Client};
-use crate::kube::fluid::chart::{Blueprint, PortSet};
-use crate::kube::kind::{ApiObject, ObjectKey, strict};
+use crate::client::{ApiError, Client};
+use crate::fluid::chart::{Blueprint, PortSet};
+use crate::kind::{ApiObject, ObjectKey, strict};
 use crate::rt::time::sleep;
 
 /// Ports of the releases that are installed: their values say which.

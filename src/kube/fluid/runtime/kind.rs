@@ -1,10 +1,10 @@
 //! What the runtime controller needs of a runtime's kind, so that one controller serves all three.
 
-use crate::kube::fluid::api::{AlluxioRuntime, Dataset, GooseFsRuntime, JindoRuntime, RuntimeStatus};
-use crate::kube::fluid::chart::{Blueprint, PortSet};
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::Profile;
-use crate::kube::kind::ApiObject;
+use crate::fluid::api::{AlluxioRuntime, Dataset, GooseFsRuntime, JindoRuntime, RuntimeStatus};
+use crate::fluid::chart::{Blueprint, PortSet};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::Profile;
+use crate::kind::ApiObject;
 
 /// A kind of runtime.
 pub trait RuntimeKind: ApiObject {

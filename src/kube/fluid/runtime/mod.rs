@@ -22,6 +22,7 @@ use std::sync::Arc;
 
 use k8s_openapi::api::apps::v1::{DaemonSet, StatefulSet};
 use kube::core::params::ListParams;
+use stormglass_planted::reachable;
 
 use super::api::{Dataset, DatasetStatus, RuntimeStatus};
 use super::chart::PortSet;
@@ -29,9 +30,9 @@ use super::flavor::Flavor;
 use super::ports::{PortPolicy, Ports, PortsExhausted};
 use super::probe::{CacheProbe, Content, PodRef, ProbeError, Reads};
 use super::profile::Profile;
-use crate::base::{Stream, reachable};
-use crate::kube::client::{ApiError, Client, EventRecorder, Informer, MutationCache, WorkQueue};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::base::Stream;
+use crate::client::{ApiError, Client, EventRecorder, Informer, MutationCache, WorkQueue};
+use crate::kind::{ApiObject, ObjectKey};
 use crate::rt::chance;
 use crate::rt::task::{JoinHandle, Scope};
 use crate::rt::time::{Duration, Instant, timeout};
@@ -179,7 +180,7 @@ pub async fn run<K: RuntimeKind>(
 /// A runtime is looked at when its spec changes, or its deletion begins; not when its status does, or each round would ask
 /// for the next.
 async fn feed<K: RuntimeKind>(runtimes: Informer<K>, queue: WorkQueue<ObjectKey>) {
-    use crate::kube::client::InformerEvent::{Added, Deleted, Modified};
+    use crate::client::InformerEvent::{Added, Deleted, Modified};
     let mut events = runtimes.subscribe_to(|event| match event {
         Added(_) | Deleted(_) => true,
         Modified(before, after) => {
@@ -194,7 +195,7 @@ async fn feed<K: RuntimeKind>(runtimes: Informer<K>, queue: WorkQueue<ObjectKey>
 
 /// A runtime is also looked at when one of its sets is deleted, or gets another spec. Differs: upstream reacts to a set's status too.
 async fn feed_sets<S: ApiObject>(client: Client, flavor: Flavor, queue: WorkQueue<ObjectKey>) {
-    use crate::kube::client::InformerEvent::{Added, Deleted, Modified};
+    use crate::client::InformerEvent::{Added, Deleted, Modified};
 
     let sets = Informer::<S>::start(&client, "", labelled(&format!("app={}", flavor.word())));
     let mut events = sets.subscribe_to(|event| match event {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 
-use crate::kube::fluid::api::{DatasetSpec, EncryptOption};
-use crate::kube::fluid::probe::UnderStoreMount;
+use crate::fluid::api::{DatasetSpec, EncryptOption};
+use crate::fluid::probe::UnderStoreMount;
 
 /// A secret, or a key of it, is not there.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,7 +31,7 @@ pub fn wanted(spec: &DatasetSpec, secrets: &BTreeMap<String, Secret>) -> Result<
         let text = bytes.map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned()).ok_or_else(missing)?;
         Ok((option.name.clone(), text))
     };
-    let one = |mount: &crate::kube::fluid::api::Mount| {
+    let one = |mount: &crate::fluid::api::Mount| {
         // Cloned for each mount: upstream once wrote one mount's options into the map of all (F-12).
         let mut options = spec.shared_options.clone();
         options.extend(mount.options.clone());

@@ -7,10 +7,10 @@ use kube::core::params::ListParams;
 use serde_json::{Value, json};
 
 use super::{Controller, RoundError, RuntimeKind, labelled};
-use crate::kube::client::Patch;
-use crate::kube::fluid::api::Placement;
-use crate::kube::fluid::chart::Blueprint;
-use crate::kube::fluid::labels;
+use crate::client::Patch;
+use crate::fluid::api::Placement;
+use crate::fluid::chart::Blueprint;
+use crate::fluid::labels;
 
 fn label<'a>(node: &'a Node, name: &str) -> Option<&'a str> {
     node.metadata.labels.as_ref()?.get(name).map(String::as_str)
@@ -44,7 +44,7 @@ impl<K: RuntimeKind> Controller<K> {
 
     /// Labels the nodes where the workers are, and no others.
     pub(super) async fn label_nodes(&self, b: &Blueprint) -> Result<(), RoundError> {
-        use crate::kube::fluid::profile::WorkerSet;
+        use crate::fluid::profile::WorkerSet;
         if b.profile.workers == WorkerSet::DaemonSet {
             return Ok(());
         }

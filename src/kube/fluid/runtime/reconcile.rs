@@ -3,16 +3,16 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::Resource;
 use serde_json::json;
+use stormglass_planted::Bug;
 
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::Bug;
-use crate::kube::client::{EventType, Patch};
-use crate::kube::fluid::api::{Dataset, is_dns1035};
-use crate::kube::fluid::backup::{BackupLocation, Place};
-use crate::kube::fluid::conditions;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::profile::EvenMasters;
-use crate::kube::kind::ObjectKey;
+use crate::client::{EventType, Patch};
+use crate::fluid::api::{Dataset, is_dns1035};
+use crate::fluid::backup::{BackupLocation, Place};
+use crate::fluid::conditions;
+use crate::fluid::flavor::Flavor;
+use crate::fluid::profile::EvenMasters;
+use crate::kind::ObjectKey;
 use crate::rt::time::Duration;
 
 /// Reason of events about a runtime that cannot be served now.

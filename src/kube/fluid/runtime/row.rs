@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use crate::base::ByteSize;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::fluid::probe::{Capacity, Reads};
+use crate::fluid::flavor::Flavor;
+use crate::fluid::probe::{Capacity, Reads};
 
 /// The cache states of a runtime and its dataset, by the names of their columns. `total` is the under-store's, if known.
 pub fn cache_states(flavor: Flavor, capacity: Capacity, total: Option<u64>) -> BTreeMap<String, String> {

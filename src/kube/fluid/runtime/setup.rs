@@ -11,14 +11,14 @@ use k8s_openapi::api::core::v1::Secret;
 use super::health::Pods;
 use super::mounts;
 use super::{Controller, RoundError, RuntimeKind};
-use crate::kube::client::EventType;
-use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase, Hcfs, RuntimePhase, RuntimeRef};
-use crate::kube::fluid::backup::BackupLocation;
-use crate::kube::fluid::chart::{Blueprint, mount_options};
-use crate::kube::fluid::conditions;
-use crate::kube::fluid::operation::lock::duration;
-use crate::kube::fluid::profile::WorkerSet;
-use crate::kube::kind::ObjectKey;
+use crate::client::EventType;
+use crate::fluid::api::{CALCULATING, Dataset, DatasetPhase, Hcfs, RuntimePhase, RuntimeRef};
+use crate::fluid::backup::BackupLocation;
+use crate::fluid::chart::{Blueprint, mount_options};
+use crate::fluid::conditions;
+use crate::fluid::operation::lock::duration;
+use crate::fluid::profile::WorkerSet;
+use crate::kind::ObjectKey;
 
 impl<K: RuntimeKind> Controller<K> {
     /// Goes on with the setup. True once the dataset is bound.
@@ -61,7 +61,7 @@ impl<K: RuntimeKind> Controller<K> {
         self.update_phases(key, b).await?;
         let runtime = self.runtimes.find(key).await?;
         let created = runtime.and_then(|runtime| runtime.meta().creation_timestamp.clone());
-        let now = crate::kube::clock::now();
+        let now = crate::clock::now();
         self.update_status(key, |status| {
             if status.setup_duration.is_empty() {
                 status.setup_duration = duration(created.as_ref().map_or(now, |time| time.0), now);
@@ -117,7 +117,7 @@ impl<K: RuntimeKind> Controller<K> {
         for path in &needless {
             self.probe.unmount(&master, path).await?;
         }
-        let now = crate::kube::clock::time_now();
+        let now = crate::clock::time_now();
         let changed = !missing.is_empty() || !needless.is_empty();
         self.update_status(key, |status| {
             if changed || status.mount_time.is_none() {

@@ -6,18 +6,19 @@
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::Timestamp;
+use stormglass_planted::Bug;
+use stormglass_planted::reachable;
 
 use super::health::{Sets, judge};
 use super::mounts::outdated;
 use super::row::{cache_states, hit_ratio};
 use super::{Controller, RoundError, RuntimeKind};
-use crate::base::planted::Bug;
-use crate::base::{ByteSize, reachable};
-use crate::kube::fluid::api::{CALCULATING, Dataset, DatasetPhase, RuntimePhase};
-use crate::kube::fluid::chart::Blueprint;
-use crate::kube::fluid::conditions;
-use crate::kube::fluid::flavor::Flavor;
-use crate::kube::kind::ObjectKey;
+use crate::base::ByteSize;
+use crate::fluid::api::{CALCULATING, Dataset, DatasetPhase, RuntimePhase};
+use crate::fluid::chart::Blueprint;
+use crate::fluid::conditions;
+use crate::fluid::flavor::Flavor;
+use crate::kind::ObjectKey;
 use crate::rt::time::Instant;
 
 impl<K: RuntimeKind> Controller<K> {
@@ -170,7 +171,7 @@ impl<K: RuntimeKind> Controller<K> {
         .await?;
         reachable!(MountsRenewed);
         self.mount_all(key, dataset, b).await?;
-        let now = crate::kube::clock::time_now();
+        let now = crate::clock::time_now();
         self.update_status(key, |status| status.mount_time = Some(now.clone())).await?;
         self.update_dataset(key, |status| {
             status.phase = DatasetPhase::Bound;

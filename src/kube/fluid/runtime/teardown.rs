@@ -13,10 +13,10 @@ use serde_json::json;
 
 use super::reconcile::PROCESS;
 use super::{Controller, RoundError, RuntimeKind};
-use crate::kube::client::{ApiError, Patch};
-use crate::kube::fluid::api::{Dataset, DatasetPhase, DatasetStatus};
-use crate::kube::fluid::chart::{Blueprint, PortSet};
-use crate::kube::kind::{ApiObject, ObjectKey};
+use crate::client::{ApiError, Patch};
+use crate::fluid::api::{Dataset, DatasetPhase, DatasetStatus};
+use crate::fluid::chart::{Blueprint, PortSet};
+use crate::kind::{ApiObject, ObjectKey};
 use crate::rt::time::{Instant, sleep};
 
 impl<K: RuntimeKind> Controller<K> {

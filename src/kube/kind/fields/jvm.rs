@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::fluid::ALLUXIO_PROPERTIES;
 use super::{Judged, Place, Refused, Rule, rule, says};
-use crate::kube::fluid::flavor::Flavor;
+use crate::fluid::flavor::Flavor;
 
 const FIELD: &str = "jvmOptions";
 

@@ -101,7 +101,7 @@ fn acting(at: &str, fields: &Fields) -> Vec<String> {
 }
 
 /// Whether the kind's type asks for a field: in an object that has no other.
-fn is_known(kind: &crate::kube::kind::Kind, path: &str) -> bool {
+fn is_known(kind: &crate::kind::Kind, path: &str) -> bool {
     let step = |inner: Value, name: &str| {
         let listed = inner.is_object() && matches!(name, "mounts" | "levels");
         let inner = if listed { json!([inner]) } else { inner };
@@ -113,7 +113,7 @@ fn is_known(kind: &crate::kube::kind::Kind, path: &str) -> bool {
 
 #[test]
 fn fluid_s_types_know_what_acts_and_nothing_else() {
-    let kinds = crate::kube::fluid::kinds(crate::kube::kind::Kinds::builtin());
+    let kinds = crate::fluid::kinds(crate::kind::Kinds::builtin());
     for (name, fields) in fluid::KINDS {
         let kind = kinds.get(kinds.by_word(name).unwrap());
         let acting = acting("", fields);

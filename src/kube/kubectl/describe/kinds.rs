@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 use super::{Page, pairs};
-use crate::kube::clock;
-use crate::kube::kubectl::apply::LAST_APPLIED;
-use crate::kube::kubectl::columns::{at, list, node_status, or_none, text};
-use crate::kube::kubectl::table::age;
-use crate::kube::kubectl::target::{name_of, namespace_of};
+use crate::clock;
+use crate::kubectl::apply::LAST_APPLIED;
+use crate::kubectl::columns::{at, list, node_status, or_none, text};
+use crate::kubectl::table::age;
+use crate::kubectl::target::{name_of, namespace_of};
 
 fn get(object: &Value, pointer: &str) -> String {
     text(at(object, pointer))

@@ -14,7 +14,7 @@ use super::args::Which;
 use super::columns::{at, list, text};
 use super::target::{Target, name_of, namespace_of};
 use super::{Kubectl, KubectlError, Print, event};
-use crate::kube::clock;
+use crate::clock;
 
 /// A description that grows line by line.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::kinds::{head, marks, phase};
 use super::{Page, pairs};
-use crate::kube::kubectl::columns::{at, list, text};
+use crate::kubectl::columns::{at, list, text};
 
 fn get(object: &Value, pointer: &str) -> String {
     text(at(object, pointer))

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{LifecycleHandler, Pod};
 
 use super::super::probe::{ProbeKind, ProbeSpec, Probed};
-use crate::kube::runtime::{ContainerId, Exit, Sandbox, SandboxId, Signal};
 use crate::rt::time::Duration;
+use crate::runtime::{ContainerId, Exit, Sandbox, SandboxId, Signal};
 
 /// The two clocks of a host, read together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,14 +5,14 @@
 //! in memory and begin anew. A pod whose phase is final stays so.
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, PodStatus};
+use stormglass_planted::Bug;
+use stormglass_planted::sometimes;
 
 use super::container::{ContainerMachine, RestartPolicy, State, terminated};
 use super::status::wall;
 use super::{Life, Moment, Net, PodMachine, Volumes};
-use crate::base::planted::Bug;
-use crate::base::sometimes;
-use crate::kube::runtime::{ContainerRecord, SandboxStatus};
 use crate::rt::time::Duration;
+use crate::runtime::{ContainerRecord, SandboxStatus};
 
 impl PodMachine {
     /// Takes over what the runtime holds for the pod, oldest sandbox first. Give the plan's watches to the worker.

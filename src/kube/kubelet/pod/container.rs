@@ -13,8 +13,8 @@ use super::super::config::PodConfig;
 use super::super::probe::{ProbeKind, ProbeSpec, ProbeState, Probed};
 use super::action::{Action, Moment, Plan, PullFailure, Slot, StartFailure};
 use super::status::time;
-use crate::kube::runtime::{ContainerId, Exit, Sandbox, Signal};
 use crate::rt::time::Duration;
+use crate::runtime::{ContainerId, Exit, Sandbox, Signal};
 
 /// `spec.restartPolicy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -30,15 +30,15 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus};
+use stormglass_planted::always;
 
 pub use self::action::{Action, Moment, Plan, PodEvent, PullFailure, Slot, StartFailure};
 pub use self::container::RestartPolicy;
 use self::container::{ContainerMachine, State};
 use self::status::{Picture, wall};
 use super::config::PodConfig;
-use crate::base::always;
-use crate::kube::runtime::{PodId, Sandbox};
 use crate::rt::time::Duration;
+use crate::runtime::{PodId, Sandbox};
 
 /// Grace of a pod whose spec names none: 30 s.
 const GRACE: Duration = Duration::from_secs(30);

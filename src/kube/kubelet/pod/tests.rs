@@ -7,8 +7,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use proptest::prelude::*;
 
 use super::*;
-use crate::kube::kubelet::probe::{ProbeKind, Probed};
-use crate::kube::runtime::{ContainerId, Exit, ExitReason, SandboxId, Signal};
+use crate::kubelet::probe::{ProbeKind, Probed};
+use crate::runtime::{ContainerId, Exit, ExitReason, SandboxId, Signal};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -433,8 +433,8 @@ fn an_evicted_and_an_overdue_pod_fail_and_stay_until_deleted() {
 
 #[test]
 fn a_restarted_kubelet_takes_over_what_runs_and_judges_what_ended() {
-    use crate::base::planted::{Bug, plant};
-    use crate::kube::runtime::{ContainerRecord, SandboxStatus};
+    use crate::runtime::{ContainerRecord, SandboxStatus};
+    use stormglass_planted::{Bug, plant};
     let mut probed = pod(&[], &["a"], "Always");
     probed.spec.as_mut().unwrap().containers[0].readiness_probe = Some(probe(10));
     let mut stage = Stage::new(probed, &[]);

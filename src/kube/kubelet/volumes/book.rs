@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kube::csi::driver::CsiVolume;
+use crate::csi::driver::CsiVolume;
 
 /// What a volume waits for before it can be staged.
 #[derive(Debug, Clone, PartialEq, Eq)]

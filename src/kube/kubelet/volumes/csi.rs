@@ -13,12 +13,12 @@ use serde_json::Value;
 use super::book::Next;
 use super::manager::{Mounted, NotYet, VolumeManager};
 use crate::base::lock;
-use crate::kube::client::ApiError;
-use crate::kube::csi::driver::{CsiDriver, CsiVolume, Publish, Stage, Unpublish, Unstage};
-use crate::kube::csi::mount::{Mount, MountError};
-use crate::kube::runtime::MountKind;
+use crate::client::ApiError;
+use crate::csi::driver::{CsiDriver, CsiVolume, Publish, Stage, Unpublish, Unstage};
+use crate::csi::mount::{Mount, MountError};
 use crate::rt::chan::SharedLock;
 use crate::rt::time::{Duration, sleep};
+use crate::runtime::MountKind;
 
 /// Upstream publishes a volume again at each sync of its pod. The start of the containers causes the first sync.
 const FIRST_SYNC_AFTER: Duration = Duration::from_secs(2);

@@ -14,16 +14,16 @@ use k8s_openapi::api::core::v1::{
 use super::book::VolumeBook;
 use super::resolve::{Found, Needs, VolumeKind, kind, needs};
 use crate::base::lock;
-use crate::kube::client::{ApiError, Client};
-use crate::kube::csi::disk::{is_mounted, unmount_all};
-use crate::kube::csi::driver::{CsiDrivers, CsiVolume};
-use crate::kube::csi::host::Host;
-use crate::kube::csi::mount::{MountError, is_within};
-use crate::kube::kubelet::config::{BackoffConfig, KubeletConfig};
-use crate::kube::kubelet::pod::pod_id;
-use crate::kube::runtime::{MountKind, PodId};
+use crate::client::{ApiError, Client};
+use crate::csi::disk::{is_mounted, unmount_all};
+use crate::csi::driver::{CsiDrivers, CsiVolume};
+use crate::csi::host::Host;
+use crate::csi::mount::{MountError, is_within};
+use crate::kubelet::config::{BackoffConfig, KubeletConfig};
+use crate::kubelet::pod::pod_id;
 use crate::rt::chan::{SharedLock, watch};
 use crate::rt::time::{Duration, timeout};
+use crate::runtime::{MountKind, PodId};
 
 /// A volume as a pod's containers mount it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ConfigMap, KeyToPath, PersistentVolume, Secret, Volume};
 
-use crate::kube::csi::driver::CsiVolume;
-use crate::kube::csi::host::FileBytes;
-use crate::kube::matching::whole;
+use crate::csi::driver::CsiVolume;
+use crate::csi::host::FileBytes;
+use crate::matching::whole;
 
 /// What a volume is.
 #[derive(Debug, Clone, PartialEq)]

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use super::{Plugin, Rejection};
-use crate::kube::scheduler::pod::{PodInfo, Term};
-use crate::kube::scheduler::snapshot::{NodeInfo, Snapshot};
+use crate::scheduler::pod::{PodInfo, Term};
+use crate::scheduler::snapshot::{NodeInfo, Snapshot};
 
 /// How often each domain was hit.
 type Domains = BTreeMap<(String, String), usize>;

@@ -1,8 +1,8 @@
 //! NodeResourcesFit: what is asked for must be free. Every resource that is short is named.
 
 use super::{Plugin, Rejection};
-use crate::kube::scheduler::pod::PodInfo;
-use crate::kube::scheduler::snapshot::NodeInfo;
+use crate::scheduler::pod::PodInfo;
+use crate::scheduler::snapshot::NodeInfo;
 
 /// Requests of the pods there and of this one stay within what the node can give, and so does their number. If the node
 /// could not run the pod even when empty, preemption cannot help.

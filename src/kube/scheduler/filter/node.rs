@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::{NodeSelectorTerm, PodSpec, Taint};
 
 use super::{Plugin, Rejection};
-use crate::kube::matching::taint::{NO_EXECUTE, NO_SCHEDULE};
-use crate::kube::matching::{pod_selects_node, untolerated};
-use crate::kube::scheduler::pod::PodInfo;
-use crate::kube::scheduler::snapshot::NodeInfo;
+use crate::matching::taint::{NO_EXECUTE, NO_SCHEDULE};
+use crate::matching::{pod_selects_node, untolerated};
+use crate::scheduler::pod::PodInfo;
+use crate::scheduler::snapshot::NodeInfo;
 
 /// The taint that a cordoned node has, whether or not the controller has written it yet.
 pub const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";

@@ -8,10 +8,10 @@ use k8s_openapi::api::core::v1::TopologySpreadConstraint;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use super::{Plugin, Rejection};
-use crate::kube::matching::taint::{NO_EXECUTE, NO_SCHEDULE};
-use crate::kube::matching::{labels_match, pod_selects_node, untolerated};
-use crate::kube::scheduler::pod::{PodInfo, require};
-use crate::kube::scheduler::snapshot::{NodeInfo, Snapshot};
+use crate::matching::taint::{NO_EXECUTE, NO_SCHEDULE};
+use crate::matching::{labels_match, pod_selects_node, untolerated};
+use crate::scheduler::pod::{PodInfo, require};
+use crate::scheduler::snapshot::{NodeInfo, Snapshot};
 
 /// One constraint, with the pod's own labels merged in (`matchLabelKeys`).
 #[derive(Debug, Clone)]

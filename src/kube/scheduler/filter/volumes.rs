@@ -9,10 +9,10 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 
 use super::{Plugin, Rejection};
-use crate::kube::release::Release;
-use crate::kube::scheduler::pod::{Key, PodInfo};
-use crate::kube::scheduler::snapshot::{AssumedClaim, Catalog, NodeInfo, Snapshot};
-use crate::kube::volume::matching::{
+use crate::release::Release;
+use crate::scheduler::pod::{Key, PodInfo};
+use crate::scheduler::snapshot::{AssumedClaim, Catalog, NodeInfo, Snapshot};
+use crate::volume::matching::{
     self, NO_PROVISIONER, SELECTED_NODE, class_of, is_bound, note, requested, usable_on, volume_name,
 };
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::MAX;
-use crate::kube::scheduler::pod::{PodInfo, Term};
-use crate::kube::scheduler::snapshot::{NodeInfo, Snapshot};
+use crate::scheduler::pod::{PodInfo, Term};
+use crate::scheduler::snapshot::{NodeInfo, Snapshot};
 
 /// Weight by domain: key, then value.
 type Domains = BTreeMap<String, BTreeMap<String, i64>>;

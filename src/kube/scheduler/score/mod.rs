@@ -7,9 +7,9 @@
 use super::config::{SchedulerConfig, Weights};
 use super::pod::PodInfo;
 use super::snapshot::{NodeInfo, Snapshot};
-use crate::kube::matching::selector::term_matches;
-use crate::kube::matching::taint::PREFER_NO_SCHEDULE;
-use crate::kube::matching::tolerates;
+use crate::matching::selector::term_matches;
+use crate::matching::taint::PREFER_NO_SCHEDULE;
+use crate::matching::tolerates;
 
 mod resources;
 

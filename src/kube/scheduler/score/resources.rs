@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::MAX;
-use crate::kube::scheduler::pod::PodInfo;
-use crate::kube::scheduler::snapshot::{NodeInfo, Snapshot};
+use crate::scheduler::pod::PodInfo;
+use crate::scheduler::snapshot::{NodeInfo, Snapshot};
 
 /// Images up to this size are not worth a score: 23 MiB.
 const IMAGE_MIN: i64 = 23 << 20;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use super::MAX;
-use crate::kube::matching::{Labels, labels_match};
-use crate::kube::scheduler::filter::spread::{Constraint, constraints, has_all_keys};
-use crate::kube::scheduler::pod::PodInfo;
-use crate::kube::scheduler::snapshot::{NodeInfo, Snapshot};
+use crate::matching::{Labels, labels_match};
+use crate::scheduler::filter::spread::{Constraint, constraints, has_all_keys};
+use crate::scheduler::pod::PodInfo;
+use crate::scheduler::snapshot::{NodeInfo, Snapshot};
 
 const HOSTNAME: &str = "kubernetes.io/hostname";
 const ZONE: &str = "topology.kubernetes.io/zone";

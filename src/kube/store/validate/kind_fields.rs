@@ -11,7 +11,7 @@ use super::rules::{NOT_NEGATIVE, Rule, Rules, SELECTOR, is_set};
 use super::text::{
     CONFIG_KEY, DNS_LABEL, DNS_NAME, Format, NO_BACKSTEP, PORT_NAME, QUALIFIED, is_qualified, is_subdomain,
 };
-use crate::kube::matching::amount::of_json;
+use crate::matching::amount::of_json;
 
 /// The rules of everything in an object but its metadata.
 pub(super) fn of(kind: &str) -> &'static Rules {
@@ -160,7 +160,7 @@ const SERVICE: &Rules = &[
 ];
 
 /// Whether a Service is reached from outside of the cluster.
-pub(in crate::kube::store) fn is_outside(spec: &Value) -> bool {
+pub(in crate::store) fn is_outside(spec: &Value) -> bool {
     spec["type"] == "NodePort" || spec["type"] == "LoadBalancer"
 }
 

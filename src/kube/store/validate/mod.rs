@@ -24,8 +24,8 @@ use super::failure::{FieldError, Refusal, forbidden_field, invalid, invalid_valu
 use super::meta::Meta;
 use super::schema;
 use crate::erased;
-use crate::kube::kind::{Body, Kind};
-use crate::kube::matching::selector::{Labels, labels_match};
+use crate::kind::{Body, Kind};
+use crate::matching::selector::{Labels, labels_match};
 
 /// The name of a new object.
 pub(super) fn name(kind: &Kind, name: &str) -> Result<(), Refusal> {

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::pod_fields::{POD, REQUIRED};
 use super::text::{LABEL, is_label};
 use super::{at_least, items, one_of, port_number, rules, wanting, wrong};
-use crate::kube::matching::amount::of_json as amount;
-use crate::kube::store::failure::{FieldError, forbidden_field, required};
+use crate::matching::amount::of_json as amount;
+use crate::store::failure::{FieldError, forbidden_field, required};
 
 pub(super) fn pod_spec(spec: Option<&Value>, path: &str, errors: &mut Vec<FieldError>) {
     let Some(spec) = spec.filter(|spec| !items(spec.get("containers")).is_empty()) else {

@@ -8,7 +8,7 @@ use super::rules::{NOT_NEGATIVE, POSITIVE, Rule, Rules, SELECTOR, VALUES, has_it
 use super::text::{
     CONFIG_KEY, DNS_LABEL, DNS_NAME, Format, LABEL_VALUE, NO_BACKSTEP, PORT_NAME, QUALIFIED, RELATIVE, is_qualified,
 };
-use crate::kube::matching::amount::of_json;
+use crate::matching::amount::of_json;
 
 pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::text::{self, Format, LABEL_VALUE, QUALIFIED};
 use super::{items, one_of, wrong};
-use crate::kube::store::failure::{FieldError, invalid_value, required};
+use crate::store::failure::{FieldError, invalid_value, required};
 
 /// What a field must be. Only [`Rule::Required`] minds its absence.
 pub(super) enum Rule {
@@ -62,7 +62,7 @@ pub(super) fn has_its_values(requirement: &Value) -> bool {
 }
 
 /// Whether Go would see another than the zero value.
-pub(in crate::kube::store) fn is_set(value: &Value) -> bool {
+pub(in crate::store) fn is_set(value: &Value) -> bool {
     match value {
         Value::Null => false,
         Value::String(text) => !text.is_empty(),

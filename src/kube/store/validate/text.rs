@@ -1,6 +1,6 @@
 //! Rules for names and labels: apimachinery's `util/validation`.
 
-use crate::kube::store::failure::{FieldError, invalid_value};
+use crate::store::failure::{FieldError, invalid_value};
 
 pub(super) const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', \
     and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is \

@@ -6,12 +6,12 @@ use super::kind_fields::BESIDE_SOURCE;
 use super::pod_fields::REQUIRED;
 use super::rules::is_set;
 use super::{items, object, wrong};
-use crate::kube::kind::{Body, Kind};
-use crate::kube::store::failure::{FieldError, Refusal, forbidden_field, invalid};
-use crate::kube::store::object::Object;
+use crate::kind::{Body, Kind};
+use crate::store::failure::{FieldError, Refusal, forbidden_field, invalid};
+use crate::store::object::Object;
 
 /// Fields that may not change.
-pub(in crate::kube::store) fn update(kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
+pub(in crate::store) fn update(kind: &Kind, old: &Object, new: &Body) -> Result<(), Refusal> {
     const NONE: Value = Value::Null;
     let has_changed = |field: &str| !same(old.body.get(field).unwrap_or(&NONE), new.get(field).unwrap_or(&NONE));
     // Of a ConfigMap or a Secret.

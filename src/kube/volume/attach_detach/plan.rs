@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
+use stormglass_planted::Bug;
+use stormglass_planted::{always, sometimes};
 
 use super::AttachDetachConfig;
 use super::view::{Needed, Place, View, attachment_name, multi_attach, unique_name};
-use crate::base::planted::Bug;
-use crate::base::{SimTime, always, sometimes};
+use crate::base::SimTime;
 
 /// What the controller does.
 #[derive(Debug, Clone)]

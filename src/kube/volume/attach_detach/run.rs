@@ -14,9 +14,9 @@ use super::plan::{Action, AttachDetach};
 use super::view::{View, pod_is_done};
 use crate::base::SimTime;
 use crate::base::boxed::boxed_call;
-use crate::kube::client::{ApiError, Client, EventRecorder, EventType, Informers, Patch};
-use crate::kube::volume::wake::{Wake, by_key, by_name};
+use crate::client::{ApiError, Client, EventRecorder, EventType, Informers, Patch};
 use crate::rt::time::Instant;
+use crate::volume::wake::{Wake, by_key, by_name};
 
 /// Attaches and detaches for ever.
 pub async fn run(informers: Informers, config: AttachDetachConfig) -> Infallible {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::VolumeAttachment;
+use stormglass_planted::Bug;
 
-use crate::base::planted::Bug;
-use crate::kube::controllers::taints::OUT_OF_SERVICE;
-use crate::kube::volume::matching::{is_bound, refers_to, volume_name};
+use crate::controllers::taints::OUT_OF_SERVICE;
 use crate::trace::Rolling;
+use crate::volume::matching::{is_bound, refers_to, volume_name};
 
 /// Namespace and name.
 type Key = (String, String);

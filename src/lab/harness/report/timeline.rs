@@ -6,10 +6,10 @@ use std::io::Write;
 use std::rc::Rc;
 
 use serde::Serialize;
+use stormglass_rt::__private::masked;
 
 use crate::base::{SimTime, visible, visible_line};
 use crate::trace::written::{Line, Lines};
-use stormglass_rt::__private::masked;
 
 /// Network and disk events that are kept during a run; the oldest go first.
 const MOVES: usize = 2_000_000;

@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use serde_json::Value;
-use stormglass_kube::kube::tls;
+use stormglass_kube::tls;
 use stormglass_lab::base::lock;
 use stormglass_lab::rt::hyper_io::HyperIo;
 use stormglass_lab::rt::interpose::clock_unread;

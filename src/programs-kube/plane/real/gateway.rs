@@ -22,7 +22,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use serde_json::{Value, json};
-use stormglass_kube::kube::machine::plane::API_PORT;
+use stormglass_kube::machine::plane::API_PORT;
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::base::lock;
 use stormglass_lab::rt::backend::tell;

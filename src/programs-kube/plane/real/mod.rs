@@ -41,7 +41,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_kernel::settings::Settings;
-use stormglass_kube::kube::volume::cloud::MemoryCloud;
+use stormglass_kube::volume::cloud::MemoryCloud;
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::Sim;
 use stormglass_lab::base::{Stream, lock};

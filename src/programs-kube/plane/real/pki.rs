@@ -10,7 +10,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair};
 use rustls::sign::{CertifiedKey, Signer};
 use rustls::{SignatureAlgorithm, SignatureScheme};
 use serde_json::json;
-use stormglass_kube::kube::tls::{self, KEY_BYTES, fixed_random};
+use stormglass_kube::tls::{self, KEY_BYTES, fixed_random};
 use stormglass_lab::base::Stream;
 use tokio_rustls::TlsAcceptor;
 

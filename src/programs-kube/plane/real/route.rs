@@ -1,7 +1,7 @@
 //! What the path and the query of a request to the API name.
 
 use http::{Method, Uri};
-use stormglass_kube::kube::query;
+use stormglass_kube::query;
 
 use super::discovery::Resource;
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use stormglass_kube::kube::trouble::Troubles;
+use stormglass_kube::trouble::Troubles;
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::base::{SimTime, lock};
 use stormglass_lab::rt::backend::world_now;

@@ -3,7 +3,7 @@
 //! There are few names, and a step often returns to a recent one, so that steps meet each other. Each sequence has its own mix of
 //! steps. Paths are relative to the mount.
 
-use stormglass::base::{Seed, Stream};
+use stormglass_lab::base::{Seed, Stream};
 
 const STEPS: usize = 55;
 const FILES: [&str; 2] = ["x", "y"];

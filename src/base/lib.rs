@@ -1,4 +1,0 @@
-//! The package of [`base`].
-
-#[path = "mod.rs"]
-pub mod base;
