@@ -14,7 +14,7 @@ use crate::{Error, Result};
 /// For masters, workers and operators.
 pub const SERVER_FILE: &str = "server.json";
 /// For mounts.
-pub const CLIENT_FILE: &str = "client.json";
+pub(crate) const CLIENT_FILE: &str = "client.json";
 /// Where `up` keeps everything unless told otherwise.
 pub const DATA: &str = "stormglass-data";
 

@@ -34,7 +34,7 @@ pub(crate) struct Status {
 
 impl Status {
     /// A name that ends with `_total` is a counter.
-    pub fn metric(&mut self, name: &str, help: &str, value: impl Display) {
+    pub(crate) fn metric(&mut self, name: &str, help: &str, value: impl Display) {
         let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
         let _infallible = writeln!(
             self.metrics,

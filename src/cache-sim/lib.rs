@@ -20,7 +20,7 @@
 
 pub mod assess;
 pub mod deployment;
-pub mod faults;
+mod faults;
 pub mod oracle;
 pub mod outcome;
 pub mod report;

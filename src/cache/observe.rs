@@ -19,7 +19,7 @@ pub const MOUNTS_CHANGED: &str = "mount table changed";
 pub const STORE_CHANGE_LOADED: &str = "loaded a change of the under-store";
 
 /// How many of the latest applied entries are kept.
-pub const APPLIED_TAIL: usize = 64;
+pub(crate) const APPLIED_TAIL: usize = 64;
 
 /// What a Raft member takes itself for.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

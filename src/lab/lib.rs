@@ -83,7 +83,6 @@
 //! | [`Sim::chance`] | get a seeded RNG |
 //! | [`Seeds::catch`] | check that the test detects a planted bug |
 //! | [`history`] | check linearizability against a register, map or queue |
-//! | [`Sim::lab`] | access the underlying engine, disks and servers: [`world`] |
 //!
 //! A fault lasts until [`sim::Fault::lasts`], [`sim::Fault::end`] or [`Sim::heal`] ends it. A test fails on a panic or
 //! an error on a host that may not crash, a client that never finishes, a nondeterministic run, or a kind of fault that
@@ -164,6 +163,7 @@ pub mod markers;
 pub use stormglass_rt::erased;
 
 #[cfg(feature = "sim")]
+#[doc(hidden)]
 pub mod world;
 
 #[cfg(feature = "sim")]

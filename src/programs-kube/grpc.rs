@@ -67,7 +67,7 @@ impl Message {
     }
 
     /// A field of the type `map<string, string>`.
-    pub fn with_map(mut self, field: u64, map: &BTreeMap<String, String>) -> Self {
+    pub(crate) fn with_map(mut self, field: u64, map: &BTreeMap<String, String>) -> Self {
         for (key, value) in map {
             self = self.with_message(field, &Self::default().with_bytes(1, key).with_bytes(2, value));
         }

@@ -78,7 +78,7 @@ fn ten_durations_decide_a_storm() {
     let others = "EVERY POLL PAUSE SLICE OBSERVED_WITHIN RETRY MOUNTED_EVERY SERVES_WITHIN \
         RESTART_AFTER ROLLBACK_TAKES SLOW_STORE KUBECTL_WITHIN \
         WRITTEN_LIMIT FORMS_WITHIN NODES_WITHIN BOUND_WITHIN EVENTUALLY ASKED_FOR FINEST EVENTS_WITHIN \
-        ROW_LAG BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE REGISTRATIONS_CONVERGE";
+        BACK_OFF_MAX PODS_GO DATASET_CONVERGES MOUNTS_CONVERGE";
     let paths = ["src/cache-sim/oracle", "src/cache-sim/runner", "src/cache-sim/workload"].into_iter().flat_map(walk);
     // A live run has no simulated clock, and is no storm. Real Alluxio has timers of its own.
     let paths = paths.filter(|path| {

@@ -26,22 +26,14 @@ use self::images::VolumeImages;
 pub(crate) use self::images::cannot_restore;
 use crate::base::{HostId, SimTime, Stream};
 use crate::deployment::cluster::{Cluster, Life};
+pub use crate::harness::inject::Begun;
 use crate::harness::inject::{self, Injector, Lasts, Ledgered, Part, Stacked};
-pub use crate::harness::inject::{Begun, Way};
 use crate::oracle::fault_ledger::{Entry, FaultLedger};
 use crate::oracle::{Damage, FaultEffect};
 use crate::scenario::fault::StoreFailure;
 use crate::scenario::{Direction, Fault, Odds, Role};
 use crate::world::disk::DiskId;
 use crate::world::lab::Lab;
-
-/// What it takes to find out whom a fault means.
-pub struct Aim<'a> {
-    /// Who leads now, or led last.
-    pub leader: Option<usize>,
-    /// Picks where one of several is meant, and which bit rots.
-    pub chance: &'a mut Stream,
-}
 
 /// What was injected and what is still to be taken back.
 #[derive(Default)]
@@ -163,13 +155,13 @@ impl Faults {
         lab: &Lab,
         cluster: &mut Cluster,
         (fault, aim): (&Fault, &inject::Aim),
-        Aim { leader, chance }: Aim<'_>,
+        chance: &mut Stream,
     ) {
         self.ledger.note_peers(&aim.cause.step, aim.peers.iter().map(|peer| cluster.members[*peer].host));
 
         inject(&mut Site { lab, cluster, faults: self }, fault, aim, |site, number| {
             let site = Site { lab, cluster: site.cluster, faults: site.faults };
-            begin_own(fault, &mut Strike { site, number, members: &aim.members, leader, chance })
+            begin_own(fault, &mut Strike { site, number, members: &aim.members, chance })
         });
     }
 
@@ -218,7 +210,7 @@ impl Faults {
     }
 
     /// When the next part of a fault is due to be taken back.
-    pub fn next_due(&self) -> Option<SimTime> {
+    pub(crate) fn next_due(&self) -> Option<SimTime> {
         self.injector.next_due()
     }
 
@@ -234,18 +226,8 @@ impl Faults {
         })
     }
 
-    /// Takes back what concerns `members`: cuts, disk faults, pauses. Stopped programs stay stopped.
-    pub fn heal(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<inject::Ended> {
-        self.at(lab, cluster, |injector, site| injector.heal(site, members))
-    }
-
-    /// Lets frozen `members` go on, and mends nothing else.
-    pub fn thaw(&mut self, lab: &Lab, cluster: &mut Cluster, members: &[usize]) -> Vec<inject::Ended> {
-        self.at(lab, cluster, |injector, site| injector.thaw(site, members))
-    }
-
     /// Takes everything back, and starts whatever does not run.
-    pub fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
+    pub(crate) fn heal_all(&mut self, lab: &Lab, cluster: &mut Cluster) {
         self.end_all(lab, cluster);
         Self::start_all(lab, cluster);
     }
@@ -282,7 +264,7 @@ impl Faults {
     }
 
     /// Whether any member was ever cut off.
-    pub fn cut_anyone(&self) -> bool {
+    pub(crate) fn cut_anyone(&self) -> bool {
         self.injector.cut_anyone()
     }
 
@@ -297,7 +279,7 @@ impl Faults {
     }
 
     /// Whether an under-store, a member, answers badly.
-    pub fn spoils(&self, member: usize) -> bool {
+    pub(crate) fn spoils(&self, member: usize) -> bool {
         self.injector.any_began(self.stores.faults(&member))
     }
 
@@ -307,7 +289,7 @@ impl Faults {
     }
 
     /// Whether a disk takes no writes: it is full, stalled, or fails every write or sync.
-    pub fn disk_refuses(&self, disk: DiskId) -> bool {
+    pub(crate) fn disk_refuses(&self, disk: DiskId) -> bool {
         self.injector.disk_refuses(disk)
     }
 

@@ -20,8 +20,6 @@ pub struct Strike<'a> {
     pub number: usize,
     /// Whom it is aimed at.
     pub members: &'a [usize],
-    /// Who leads now, or led last.
-    pub leader: Option<usize>,
     /// Picks where one of several is meant, and which bit rots.
     pub chance: &'a mut Stream,
 }

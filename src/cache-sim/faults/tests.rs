@@ -64,8 +64,7 @@ impl Bench {
         let leader = self.cluster.of(Role::Master).next();
         let resolved = self.faults.aim(&self.cluster, &fault, leader, &mut self.chance);
 
-        let choices = Aim { leader, chance: &mut self.chance };
-        self.faults.inject_at(&self.lab, &mut self.cluster, (&fault, &resolved), choices);
+        self.faults.inject_at(&self.lab, &mut self.cluster, (&fault, &resolved), &mut self.chance);
         resolved.members
     }
 

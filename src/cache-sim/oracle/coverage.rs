@@ -85,7 +85,7 @@ impl Fraction {
     }
 
     /// Whether it is at least `percent`. A part of nothing reaches only 0.
-    pub fn reaches(self, percent: u8) -> bool {
+    pub(crate) fn reaches(self, percent: u8) -> bool {
         self.part * 100 >= self.of.max(1) * u64::from(percent)
     }
 }

@@ -13,15 +13,15 @@ use stormglass_cache::wire::{FileInfo, FsError, FsResult, InodeId, OpId};
 use crate::base::SimTime;
 
 /// The first number of a mount in a pod; the workload's clients come before.
-pub const FIRST_MOUNT: u32 = 1_000_000;
+pub(crate) const FIRST_MOUNT: u32 = 1_000_000;
 /// The first number of somebody who types one of the cache's commands.
 pub(crate) const FIRST_OPERATOR: u32 = 2_000_000;
 /// The number of a leader that removes the staged file of a dead mount.
 pub(crate) const LEADER: u32 = u32::MAX - 2;
 /// Number of whoever asks for service because a step expects some, or the end of a run.
-pub const PROBE: u32 = u32::MAX - 1;
+pub(crate) const PROBE: u32 = u32::MAX - 1;
 /// Number of whoever looks at everything at the end.
-pub const SCANNER: u32 = u32::MAX;
+pub(crate) const SCANNER: u32 = u32::MAX;
 
 /// One operation of one client, from its first attempt to its last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -274,7 +274,7 @@ impl Operation {
     }
 
     /// Whether the system promised that this change took effect.
-    pub fn acked_change(&self) -> bool {
+    pub(crate) fn acked_change(&self) -> bool {
         self.call.changes() && !matches!(self.answer(), None | Some(Answer::Refused(_)))
     }
 }

@@ -139,10 +139,6 @@ fn is_untouched(run: Run<'_>, op: &Operation, ended: SimTime) -> bool {
 }
 
 /// L3: what is due after the heal comes. The first that does not is told: without it the others cannot come.
-pub fn recovery(record: &RunRecord) -> Finding {
-    alone(record, tally_recovery)
-}
-
 pub(super) fn tally_recovery(run: Run<'_>) -> Tally {
     let (record, mut finding) = (run.record, Tally::default());
     for due in record.due.iter().filter(|due| due.step.is_none()) {
@@ -288,7 +284,7 @@ mod tests {
             (apart(), Core::Beyond(vec![outage(1, Some(98_000))]), &[]),
             (apart(), Core::Beyond(vec![outage(1, None)]), &[]),
         ] {
-            assert_eq!(names(recovery(&RunRecord { due, core, ..healed(200_000) })), want);
+            assert_eq!(names(alone(&RunRecord { due, core, ..healed(200_000) }, tally_recovery)), want);
         }
     }
 
@@ -297,7 +293,7 @@ mod tests {
         let (wanted, instead) = ("every master runs".into(), Some("master-0 does not run".into()));
         let due = vec![Due { step: None, wanted, instead, since: at(10_000), at: at(900_000), needs_core: false }];
         let record = RunRecord { due, core: Core::Beyond(vec![outage(1, None)]), ..healed(900_000) };
-        assert_eq!(names(recovery(&record)), ["NotRecovered"]);
+        assert_eq!(names(alone(&record, tally_recovery)), ["NotRecovered"]);
     }
 
     #[test]

@@ -57,7 +57,7 @@ pub(super) fn tally_effects(run: Run<'_>) -> Tally {
 }
 
 /// M3: every expectation came true. What takes a majority of masters is not owed while there is none.
-pub fn expectations(record: &RunRecord) -> Finding {
+pub(crate) fn expectations(record: &RunRecord) -> Finding {
     alone(record, tally_expectations)
 }
 

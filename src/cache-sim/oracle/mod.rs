@@ -24,19 +24,16 @@
 //! | L3 everything converges, L6 resources return to their baseline | Fluid issues 3283, 3399; Kubernetes issues 45191, 81097 | [`converge`] |
 //! | M1 the same seed, the same trace; M2 every fault has an effect; M3 `expect` steps are met | FoundationDB's and TigerBeetle's simulators | [`meta`] |
 
-#[doc(hidden)]
-pub mod agreement;
+pub(crate) mod agreement;
 mod api_objects;
 mod budgets;
-#[doc(hidden)]
-pub mod bytes;
+pub(crate) mod bytes;
 #[doc(hidden)]
 pub mod cluster;
 #[doc(hidden)]
 pub mod converge;
 mod copies;
-#[doc(hidden)]
-pub mod corruption;
+pub(crate) mod corruption;
 pub mod coverage;
 pub(crate) mod deadlines;
 pub(crate) mod client_errors;
@@ -52,12 +49,9 @@ pub(crate) mod restored;
 pub(crate) mod shared_store;
 pub(crate) mod store_keeps;
 mod tally;
-#[doc(hidden)]
-pub mod durability;
-#[doc(hidden)]
-pub mod evicted;
-#[doc(hidden)]
-pub mod facts;
+pub(crate) mod durability;
+pub(crate) mod evicted;
+pub(crate) mod facts;
 #[doc(hidden)]
 pub mod history;
 #[doc(hidden)]
@@ -65,40 +59,27 @@ pub mod identity;
 #[doc(hidden)]
 pub mod judge;
 mod last_copies;
-#[doc(hidden)]
-pub mod leadership;
+pub(crate) mod leadership;
 mod ledger;
-#[doc(hidden)]
-pub mod linearizable;
-#[doc(hidden)]
-pub mod liveness;
-#[doc(hidden)]
-pub mod meta;
-#[doc(hidden)]
-pub mod model;
+pub(crate) mod linearizable;
+pub(crate) mod liveness;
+pub(crate) mod meta;
+pub(crate) mod model;
 #[doc(hidden)]
 pub mod observation;
 pub(crate) mod observer;
-#[doc(hidden)]
-pub mod once;
-#[doc(hidden)]
-pub mod placed;
-#[doc(hidden)]
-pub mod programs;
+pub(crate) mod once;
+pub(crate) mod placed;
+pub(crate) mod programs;
 #[doc(hidden)]
 pub mod record;
-#[doc(hidden)]
-pub mod restore;
+pub(crate) mod restore;
 #[doc(hidden)]
 pub mod rows;
-#[doc(hidden)]
-pub mod secrets;
-#[doc(hidden)]
-pub mod stored;
-#[doc(hidden)]
-pub mod verdict;
-#[doc(hidden)]
-pub mod violation;
+pub(crate) mod secrets;
+pub(crate) mod stored;
+pub(crate) mod verdict;
+pub(crate) mod violation;
 
 #[cfg(test)]
 pub(crate) mod testing;

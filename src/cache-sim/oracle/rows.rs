@@ -227,7 +227,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::oracle::cluster::{ClusterRecord, ROW_LAG};
+    use crate::oracle::cluster::ClusterRecord;
+
+    const ROW_LAG: Duration = Duration::from_secs(95);
     use crate::oracle::testing::at;
 
     fn cell(name: &str, shown: &str, truth: &str) -> Cell {

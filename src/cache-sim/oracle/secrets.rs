@@ -80,7 +80,7 @@ impl Needles {
     }
 
     /// Searches another text of the same place. A value that is cut between two texts is not found.
-    pub fn search_more(&self, search: &mut SecretSearch, text: &str) {
+    pub(crate) fn search_more(&self, search: &mut SecretSearch, text: &str) {
         search.bytes += text.len() as u64;
         for needle in &self.needles {
             if search.exposed.iter().any(|found| found.secret == needle.secret) {

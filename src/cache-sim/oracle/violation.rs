@@ -305,7 +305,7 @@ impl Violation {
     }
 
     /// Whether a scenario that declares `name` means this violation.
-    pub fn is_called(&self, name: &str) -> bool {
+    pub(crate) fn is_called(&self, name: &str) -> bool {
         name == self.name() || self.former_names().contains(&name)
     }
 

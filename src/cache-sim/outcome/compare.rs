@@ -150,7 +150,7 @@ pub struct Distribution {
 
 impl Distribution {
     /// The time that `percent` of failovers do not exceed (nearest rank); none without failovers.
-    pub fn quantile(&self, percent: usize) -> Option<u64> {
+    pub(crate) fn quantile(&self, percent: usize) -> Option<u64> {
         let rank = (self.failovers_ms.len() * percent.min(100)).div_ceil(100).max(1);
         self.failovers_ms.get(rank - 1).copied()
     }

@@ -7,7 +7,7 @@ pub mod record;
 pub mod compare;
 pub(crate) mod outage;
 pub(crate) mod pairs;
-pub mod placement;
+pub(crate) mod placement;
 pub mod progress;
 pub mod redact;
 pub mod signature;
@@ -282,7 +282,7 @@ pub(crate) struct Stuck {
 }
 
 impl Stuck {
-    pub const TITLE: &str = "stuck";
+    pub(crate) const TITLE: &str = "stuck";
 
     pub fn table(self) -> Table {
         let columns = ["COMPONENT", "WAITS FOR", "SINCE NS", "SEEN"].map(str::to_owned).into();

@@ -137,7 +137,7 @@ impl Totals {
     }
 
     /// Counts a run of a hunt that is no canary.
-    pub fn add_record(&mut self, record: &Record) {
+    pub(crate) fn add_record(&mut self, record: &Record) {
         *self.verdicts.entry(record.verdict).or_default() += 1;
 
         for (marker, times) in &record.reached {
@@ -151,7 +151,7 @@ impl Totals {
     }
 
     /// The coverage markers that no run has reached, of the parts that ran.
-    pub fn missed_markers(&self) -> Vec<&'static str> {
+    pub(crate) fn missed_markers(&self) -> Vec<&'static str> {
         let is_reached = |point: &&Point| self.reached.contains_key(point.said());
         let parts: BTreeSet<Part> = Point::ALL.iter().filter(is_reached).map(|point| point.part()).collect();
 
@@ -159,14 +159,14 @@ impl Totals {
         missed.map(|point| point.said()).collect()
     }
 
-    pub fn overall(&self) -> Sum {
+    pub(crate) fn overall(&self) -> Sum {
         let mut all = Sum::default();
         self.scenarios.values().for_each(|sum| all.add(sum));
         all
     }
 
     /// Why the hunt is vacuous, if it is.
-    pub fn shortfalls(&self) -> Vec<String> {
+    pub(crate) fn shortfalls(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (scenario, sum) in self.scenarios.iter().filter(|(_, sum)| sum.runs.of >= SAMPLE) {
             let status = if sum.status.of < SAMPLE { 0 } else { sum.minimum.runs.min(STATUS_MINIMUM) };

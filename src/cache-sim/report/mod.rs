@@ -2,8 +2,7 @@
 //!
 //! Nothing here runs, reads or prints anything; a report is a function of outcomes.
 
-#[doc(hidden)]
-pub mod paint;
+pub(crate) mod paint;
 
 #[doc(hidden)]
 pub mod table;
@@ -19,8 +18,7 @@ pub mod assess;
 pub mod assess_page;
 mod coverage;
 
-#[doc(hidden)]
-pub mod failure;
+pub(crate) mod failure;
 
 #[doc(hidden)]
 pub mod snapshot;

@@ -17,7 +17,7 @@ use super::{End, Runner, SLICE, System, chaos, panics, recovery, shell, stuck, t
 use crate::base::{ProcessId, Seed, SimTime};
 use crate::deployment::cluster::{Life, build};
 use crate::deployment::kubernetes::{DRAIN_HELD_UP, Kubernetes};
-use crate::faults::{Aim, lacking, left_out};
+use crate::faults::{lacking, left_out};
 use crate::harness::inject;
 use crate::oracle::Reason;
 use crate::oracle::deadlines::SHORT;
@@ -403,8 +403,7 @@ impl Runner<'_, Simulated<'_>> {
             self.outcome.notes.insert(0, warning.into());
         }
 
-        let choices = Aim { leader: self.watch.last_leader(), chance: &mut self.chance };
-        self.faults.inject_at(&self.system.lab, &mut self.cluster, (fault, aim), choices);
+        self.faults.inject_at(&self.system.lab, &mut self.cluster, (fault, aim), &mut self.chance);
         self.after_fault(fault, &aim.members, before);
         if matches!(fault, Fault::BitRot(_)) {
             self.look_at_disks();

@@ -48,7 +48,7 @@ impl CommandLine {
     }
 
     /// Whether it is typed on the user's host.
-    pub const fn uses_kubectl(&self) -> bool {
+    pub(crate) const fn uses_kubectl(&self) -> bool {
         self.kubectl
     }
 

@@ -10,7 +10,7 @@ pub mod diagnostic;
 
 pub mod yaml;
 
-pub mod target;
+pub(crate) mod target;
 
 pub mod world;
 
@@ -22,19 +22,19 @@ pub mod program;
 pub mod command;
 
 pub(crate) mod shared_steps;
-pub mod step;
+pub(crate) mod step;
 
 pub mod storm;
 
-pub mod params;
+pub(crate) mod params;
 
-pub mod manifest;
+pub(crate) mod manifest;
 
 pub mod kubernetes;
 
-pub mod runtime;
+pub(crate) mod runtime;
 
-pub mod tachyon;
+pub(crate) mod tachyon;
 
 pub mod planted;
 pub(crate) mod features;
@@ -199,7 +199,7 @@ impl Spec {
     }
 
     /// The files on disk that it names, relative to its own.
-    pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
+    pub(crate) fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let manifests = self.manifests.iter_mut().filter_map(|source| match source {
             ManifestSource::File(name) => Some(name),
             ManifestSource::Inline(_) => None,
@@ -323,7 +323,7 @@ impl Scenario {
     }
 
     /// The access key that a Secret of the manifests holds.
-    pub fn key_pair(&self, pair: &SecretPair) -> Option<KeyPair> {
+    pub(crate) fn key_pair(&self, pair: &SecretPair) -> Option<KeyPair> {
         let values = self.secrets().remove(&pair.name)?;
         let value = |key: &str| values.get(key).cloned();
         Some(KeyPair { id: value(&pair.id)?, secret: crate::base::Secret::new(value(&pair.secret)?) })
@@ -342,7 +342,7 @@ impl Scenario {
 }
 
 /// The host of a url: `mirror` in `https://mirror:8443/a/`.
-pub fn url_host(url: &str) -> &str {
+pub(crate) fn url_host(url: &str) -> &str {
     let after = url.split_once("://").map_or(url, |(_, rest)| rest);
     let host = after.split('/').next().unwrap_or(after);
     host.split(':').next().unwrap_or(host)

@@ -41,7 +41,7 @@ impl Step {
     pub(crate) const COMMAND_BOUND: std::time::Duration = std::time::Duration::from_secs(180);
 
     /// The keys that are not faults.
-    pub const ACTIONS: [&str; 4] = ["wait", "moment", "run", "expect"];
+    pub(crate) const ACTIONS: [&str; 4] = ["wait", "moment", "run", "expect"];
 
     /// All keys, in the order in which they are documented.
     pub const NAMES: [&str; Self::ACTIONS.len() + Fault::NAMES.len()] = {
@@ -249,7 +249,7 @@ pub struct OutputExpect {
 
 impl OutputExpect {
     /// The first text that is missing or should be, with what is wrong about it; none if the screen is as expected.
-    pub fn unmet(&self, screen: &str) -> Option<String> {
+    pub(crate) fn unmet(&self, screen: &str) -> Option<String> {
         let missing = self.contains.iter().find(|text| !screen.contains(text.as_str()));
         let found = self.lacks.iter().find(|text| screen.contains(text.as_str()));
         missing

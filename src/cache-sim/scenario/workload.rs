@@ -43,7 +43,7 @@ pub struct Workload {
 
 impl Workload {
     /// Whether anybody does anything.
-    pub const fn has_clients(&self) -> bool {
+    pub(crate) const fn has_clients(&self) -> bool {
         self.clients > 0 || !self.programs.is_empty()
     }
 

@@ -51,7 +51,7 @@ impl UnderStore {
     }
 
     /// Whether it is a bucket of an object store.
-    pub fn is_bucket(&self) -> bool {
+    pub(crate) fn is_bucket(&self) -> bool {
         self.kind() == StoreKind::Bucket
     }
 

@@ -12,7 +12,7 @@ use super::diagnostic::{Diagnostic, Place, closest};
 use crate::erased;
 
 /// Longest file that is read, in bytes.
-pub const MAX_BYTES: usize = 1 << 20;
+pub(crate) const MAX_BYTES: usize = 1 << 20;
 
 /// One YAML document within a file, and how its lines map to the file's.
 #[derive(Debug, Clone)]
@@ -33,7 +33,7 @@ pub struct Document {
 ///
 /// # Errors
 /// When the file is longer than [`MAX_BYTES`], not UTF-8, binary or empty.
-pub fn text_of(path: &str, bytes: Vec<u8>) -> Result<String, Diagnostic> {
+pub(crate) fn text_of(path: &str, bytes: Vec<u8>) -> Result<String, Diagnostic> {
     let refuse =
         |message: String, help: &str| Diagnostic { path: path.into(), place: None, message, help: help.into() };
     if bytes.len() > MAX_BYTES {
@@ -134,7 +134,7 @@ impl Document {
     }
 
     /// Line and column of the value at a path such as `steps.3.kill`, or of the deepest part of it that is there.
-    pub fn locate(&self, path: &str) -> (usize, usize) {
+    pub(crate) fn locate(&self, path: &str) -> (usize, usize) {
         self.places().value(path.split('.'))
     }
 

@@ -84,7 +84,7 @@ pub(super) fn run_with_second_line<T: serde::de::DeserializeOwned>(
 }
 
 /// As [`run`], for runs that nobody watches: memory has a limit too.
-pub fn run_unwatched(trial: &Trial<'_>, more: Vec<String>, limit: Duration) -> Outcome {
+pub(crate) fn run_unwatched(trial: &Trial<'_>, more: Vec<String>, limit: Duration) -> Outcome {
     run(trial, more, None, &Surroundings { memory: Some(MEMORY_LIMIT), ..Surroundings::default() }, limit).0
 }
 

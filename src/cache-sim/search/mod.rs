@@ -10,7 +10,7 @@ pub mod children;
 pub mod moved;
 pub mod planted;
 pub mod results;
-pub mod shrink;
+pub(crate) mod shrink;
 pub mod source;
 pub mod system;
 mod turns;

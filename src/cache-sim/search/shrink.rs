@@ -2,14 +2,15 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::search::shrink::{self, Pass, change_any, remove_any, walk, with};
-pub use crate::harness::search::shrink::{Try, length, without};
+use crate::harness::search::shrink::{Pass, change_any, remove_any, walk, with};
+pub use crate::harness::search::shrink::{Try, without};
 
 pub(crate) const PASSES: [Pass; 4] = [moments, settings, hosts, order];
 
 /// The smallest scenario that was found. `fails` is a scenario as `scenario::text::value` gives it.
+#[cfg(test)]
 pub fn shrink(fails: Value, attempt: Try<'_>) -> Value {
-    shrink::shrink(fails, &PASSES, attempt)
+    crate::harness::search::shrink::shrink(fails, &PASSES, attempt)
 }
 
 /// A fault that waits for no moment, or for anybody's.

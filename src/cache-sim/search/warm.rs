@@ -99,7 +99,7 @@ impl Warm {
         })
     }
 
-    pub fn has_failed_boot(&self, scenario: &Scenario, input: &Input) -> bool {
+    pub(crate) fn has_failed_boot(&self, scenario: &Scenario, input: &Input) -> bool {
         let failed = lock(&self.failed_boots);
         !failed.is_empty() && boot_of(scenario, input).is_ok_and(|boot| failed.contains(&boot))
     }

@@ -61,11 +61,6 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     Fault::in_storms()
 }
 
-/// Whether a world has anything that a kind of fault hits.
-pub fn can_bring(scenario: &Scenario, name: &str) -> bool {
-    Fault::has_target(scenario, name)
-}
-
 /// One storm in so many lasts so many times longer: some things are given up, or done by force, only after minutes.
 const LONG: (u64, u32) = (12, 5);
 /// How long the faults of a storm wait for something to hit.

@@ -109,7 +109,7 @@ fn a_storm_can_name_every_fault_of_the_registry() {
 #[test]
 fn a_kind_that_is_left_out_changes_none_of_the_others() {
     let [mut whole, _] = both();
-    let possible = names().filter(|name| can_bring(&whole, name)).map(String::from).collect();
+    let possible = names().filter(|name| Fault::has_target(&whole, name)).map(String::from).collect();
     whole.spec.storm.as_mut().unwrap().faults = possible;
     let mut fewer = whole.clone();
     fewer.spec.storm.as_mut().unwrap().faults = vec!["kill".into()];

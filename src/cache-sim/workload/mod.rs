@@ -21,16 +21,16 @@
 //! content the bytes of a read are.
 
 pub mod check;
-pub mod client;
+pub(crate) mod client;
 mod expected;
 pub(crate) mod keys;
 mod operator;
 pub(crate) mod outside;
 pub(crate) mod pace;
 pub mod plan;
-pub mod probe;
+pub(crate) mod probe;
 pub(crate) mod redirects;
-pub mod programs;
+pub(crate) mod programs;
 pub mod record;
 pub(crate) mod rereads;
 pub mod scan;

@@ -157,7 +157,7 @@ impl Recorder {
     }
 
     /// When the last change was acknowledged.
-    pub fn last_ack(&self) -> Option<SimTime> {
+    pub(crate) fn last_ack(&self) -> Option<SimTime> {
         lock(&self.state).last_ack
     }
 
@@ -225,7 +225,7 @@ impl Recorder {
     }
 
     /// Bytes read so far, by where they came from.
-    pub fn bytes_read(&self) -> BTreeMap<&'static str, u64> {
+    pub(crate) fn bytes_read(&self) -> BTreeMap<&'static str, u64> {
         lock(&self.state).bytes.clone()
     }
 
@@ -286,7 +286,7 @@ impl Recorder {
     }
 
     /// A client is gone: what it had asked may take effect or not, and nobody will hear of it.
-    pub fn abandon(&self, client: u32) {
+    pub(crate) fn abandon(&self, client: u32) {
         let returned = self.now();
         let mut state = lock(&self.state);
         let State { operations, under_way, .. } = &mut *state;

@@ -170,7 +170,7 @@ impl FileSystemClient {
     }
 
     /// A call under an id of [`Self::next_op`]; a `Change` must carry the same one.
-    pub async fn call_as(&self, op: OpId, request: MasterRequest, deadline: Instant) -> Replied {
+    pub(crate) async fn call_as(&self, op: OpId, request: MasterRequest, deadline: Instant) -> Replied {
         self.audit.began(op, &request);
         let mut attempts = 0;
         let reply = self.until(&request, deadline, &mut attempts).await;

@@ -144,7 +144,7 @@ impl LeaderFinder {
 
     /// Notes the term of a reply given as leader; one of an older term than already seen says false: do not believe it.
     /// Terms of followers do not count: one that is cut off raises its own for ever.
-    pub fn believe(&self, term: u64) -> bool {
+    pub(crate) fn believe(&self, term: u64) -> bool {
         let mut state = lock(&self.state);
         state.term = state.term.max(term);
         term == state.term

@@ -90,13 +90,9 @@ impl AttrCache {
     }
 
     /// How many answers are kept, old ones included.
+    #[cfg(test)]
     pub fn len(&self) -> usize {
         self.entries.len()
-    }
-
-    /// Whether none is kept.
-    pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
     }
 }
 
@@ -184,6 +180,6 @@ mod tests {
         let mut none = AttrCache::new(Duration::ZERO, 3);
         let ticket = none.begin();
         none.insert(ticket, "/a", info(7));
-        assert!(none.is_empty());
+        assert_eq!(none.len(), 0);
     }
 }

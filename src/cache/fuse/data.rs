@@ -83,7 +83,7 @@ impl DataPath {
     }
 
     /// How many workers must commit each block of the file at `path`.
-    pub async fn copies_at(&self, path: &str, deadline: Instant) -> FsResult<usize> {
+    pub(crate) async fn copies_at(&self, path: &str, deadline: Instant) -> FsResult<usize> {
         if self.durable_copies <= 1 {
             return Ok(1);
         }

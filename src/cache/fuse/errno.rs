@@ -31,7 +31,7 @@ impl Errno {
     /// Invalid argument.
     pub const EINVAL: Self = Self(errno::EINVAL);
     /// Too many open files, or too many names known.
-    pub const ENFILE: Self = Self(errno::ENFILE);
+    pub(crate) const ENFILE: Self = Self(errno::ENFILE);
     /// No space.
     pub const ENOSPC: Self = Self(errno::ENOSPC);
     /// Read-only.

@@ -59,11 +59,6 @@ impl<T: Clone> Handles<T> {
     pub fn len(&self) -> usize {
         self.open.len()
     }
-
-    /// Whether none is open.
-    pub fn is_empty(&self) -> bool {
-        self.open.is_empty()
-    }
 }
 
 #[cfg(test)]

@@ -14,17 +14,17 @@
 //! | `writer` | writes: blocks to workers, then the length |
 //! | `posix/` | what a kernel needs on top: attributes, links, and files that can be changed |
 
-pub mod attrs;
-pub mod data;
+pub(crate) mod attrs;
+pub(crate) mod data;
 mod direct;
-pub mod errno;
-pub mod fs;
-pub mod handles;
-pub mod nodes;
+pub(crate) mod errno;
+pub(crate) mod fs;
+pub(crate) mod handles;
+pub(crate) mod nodes;
 pub mod posix;
-pub mod reader;
+pub(crate) mod reader;
 pub mod workers;
-pub mod writer;
+pub(crate) mod writer;
 
 pub use data::{DataCounters, DataTimes};
 pub use errno::Errno;

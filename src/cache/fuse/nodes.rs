@@ -50,13 +50,9 @@ impl Nodes {
     }
 
     /// Number of nodes, the root included.
+    #[cfg(test)]
     pub fn len(&self) -> usize {
         self.nodes.len()
-    }
-
-    /// Always false: the root stays.
-    pub fn is_empty(&self) -> bool {
-        self.nodes.is_empty()
     }
 
     /// The path of a node; `ESTALE` if the id is not known (any more).
@@ -80,7 +76,7 @@ impl Nodes {
     }
 
     /// The path of `name` in `parent`.
-    pub fn path_in(&self, parent: NodeId, name: &str) -> Result<String, Errno> {
+    pub(crate) fn path_in(&self, parent: NodeId, name: &str) -> Result<String, Errno> {
         check_name(name)?;
         let mut path = self.path(parent)?;
         if path != "/" {
@@ -91,7 +87,7 @@ impl Nodes {
     }
 
     /// The node of `name` in `parent`, made if need be; `ENFILE` if there is no room.
-    pub fn intern(&mut self, parent: NodeId, name: &str) -> Result<NodeId, Errno> {
+    pub(crate) fn intern(&mut self, parent: NodeId, name: &str) -> Result<NodeId, Errno> {
         check_name(name)?;
         let above = self.nodes.get(&parent).ok_or(Errno::ESTALE)?;
         if let Some(known) = above.children.get(name) {
@@ -119,7 +115,7 @@ impl Nodes {
     }
 
     /// Counts a lookup.
-    pub fn looked_up(&mut self, node: NodeId) {
+    pub(crate) fn looked_up(&mut self, node: NodeId) {
         if let Some(node) = self.nodes.get_mut(&node) {
             node.lookups = node.lookups.saturating_add(1);
         }

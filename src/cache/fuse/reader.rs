@@ -117,7 +117,7 @@ impl Reader {
     }
 
     /// Whether the last read came from a block's file.
-    pub fn is_direct(&self) -> bool {
+    pub(crate) fn is_direct(&self) -> bool {
         matches!(*lock(&self.direct), Some((_, Some(_))))
     }
 

@@ -90,7 +90,7 @@ impl Workers {
     }
 
     /// The locations of a block in the order in which to read them.
-    pub fn by_preference(&self, locations: &[WorkerAddress], block: BlockId) -> Vec<WorkerAddress> {
+    pub(crate) fn by_preference(&self, locations: &[WorkerAddress], block: BlockId) -> Vec<WorkerAddress> {
         self.order(locations.to_vec(), block)
     }
 
@@ -134,7 +134,7 @@ impl Workers {
     }
 
     /// Asks it last for a while.
-    pub fn suspect(&self, worker: &WorkerAddress) {
+    pub(crate) fn suspect(&self, worker: &WorkerAddress) {
         lock(&self.known).suspects.insert(worker.clone(), Instant::now() + SUSPECT_FOR);
     }
 

@@ -46,7 +46,7 @@ impl Flavour {
 }
 
 /// `fs masterInfo`. None stands for a question that no master answered.
-pub fn master_info(flavour: Flavour, leader: Option<&str>, masters: Option<&[String]>) -> String {
+pub(crate) fn master_info(flavour: Flavour, leader: Option<&str>, masters: Option<&[String]>) -> String {
     let leader = match (leader, flavour) {
         (Some(address), Flavour::GooseFs) => format!("current leader master: {address}"),
         (Some(address), _) => format!("Current leader master: {address}"),

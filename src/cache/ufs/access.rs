@@ -155,7 +155,7 @@ impl Access {
     }
 
     /// `text` without the keys, should a server have repeated them.
-    pub fn scrub(&self, text: &str) -> String {
+    pub(crate) fn scrub(&self, text: &str) -> String {
         self.key.scrub(&self.key_id.scrub(&super::redact::urls(text)))
     }
 }

@@ -10,7 +10,7 @@ use super::UfsError;
 use crate::base::visible_line;
 
 /// Longest key in bytes: Amazon's, and OSS's and COS's within a byte.
-pub const KEY_BYTES_MAX: usize = 1024;
+pub(crate) const KEY_BYTES_MAX: usize = 1024;
 
 /// Whose object store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -107,7 +107,7 @@ impl FromStr for BucketUrl {
 }
 
 /// Whether a part of a key can be a file's name.
-pub fn is_part(name: &str) -> bool {
+pub(crate) fn is_part(name: &str) -> bool {
     !matches!(name, "" | "." | "..") && !name.contains(|c: char| c == '/' || c.is_control())
 }
 

@@ -24,7 +24,7 @@ pub struct Location {
 
 impl Location {
     /// `host:port`, for a connection.
-    pub fn authority(&self) -> String {
+    pub(crate) fn authority(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
@@ -59,7 +59,7 @@ impl Location {
     }
 
     /// The path as it stands in a request.
-    pub fn encoded_path(&self) -> String {
+    pub(crate) fn encoded_path(&self) -> String {
         encode(&self.path)
     }
 }

@@ -32,23 +32,23 @@ pub mod access;
 pub mod bucket;
 mod conditional;
 mod contested;
-pub mod fence;
+pub(crate) mod fence;
 mod gate;
 pub mod hdfs;
 pub mod http;
-pub mod index;
+pub(crate) mod index;
 #[doc(hidden)]
 pub mod local;
 pub mod location;
-pub mod mounted;
-pub mod object;
+pub(crate) mod mounted;
+pub(crate) mod object;
 mod object_changes;
 pub(crate) mod overlap;
 #[doc(hidden)]
 pub mod redact;
 pub mod retry;
 mod sign;
-pub mod stores;
+pub(crate) mod stores;
 mod tls;
 mod upload;
 pub mod web;

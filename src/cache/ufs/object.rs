@@ -283,7 +283,7 @@ impl Bucket {
         })
     }
 
-    pub fn fence(&self, expected: Option<Expected>) -> Fence {
+    pub(crate) fn fence(&self, expected: Option<Expected>) -> Fence {
         Fence::new(self.client.clone(), expected)
             .signed(self.access.clone())
             .speaking(self.dialect.clone(), self.later_keys.clone())

@@ -1,11 +1,11 @@
 //! What masters, workers and clients say to each other.
 
-pub mod error;
+pub(crate) mod error;
 pub mod master;
 pub mod property;
-pub mod raw;
+pub(crate) mod raw;
 pub mod rpc;
-pub mod types;
+pub(crate) mod types;
 pub mod worker;
 
 pub use error::{FsError, FsResult};

@@ -28,9 +28,9 @@ impl BlockId {
     /// Bits of the sequence.
     pub const SEQUENCE_BITS: u32 = 24;
     /// The highest file that can hold blocks: 40 bits.
-    pub const FILE_MAX: u64 = (1 << (64 - Self::SEQUENCE_BITS)) - 1;
+    pub(crate) const FILE_MAX: u64 = (1 << (64 - Self::SEQUENCE_BITS)) - 1;
     /// The highest sequence that names a block; the one above is the file itself.
-    pub const SEQUENCE_MAX: u64 = (1 << Self::SEQUENCE_BITS) - 2;
+    pub(crate) const SEQUENCE_MAX: u64 = (1 << Self::SEQUENCE_BITS) - 2;
 
     /// The `sequence`-th block of `file`.
     pub const fn new(file: InodeId, sequence: u64) -> Self {
@@ -158,7 +158,7 @@ impl MountOptions {
     pub const WRITE_TYPE: [&str; 2] = ["alluxio.user.file.writetype.default", "goosefs.user.file.writetype.default"];
 
     /// JindoFS's option for the same: `WRITE_AROUND`, `WRITE_THROUGH` or `CACHE_ONLY`.
-    pub const WRITE_POLICY: &str = "writePolicy";
+    pub(crate) const WRITE_POLICY: &str = "writePolicy";
 
     /// With `true`, `mkdir` also makes the directory in the under-store.
     pub const STORE_DIRECTORIES: &str = "alluxio.underfs.object.store.breadcrumbs.enabled";
@@ -185,7 +185,7 @@ impl MountOptions {
     }
 
     /// How old the metadata of a file from the under-store may be; none if it is never synced.
-    pub fn sync_interval(&self) -> Option<std::time::Duration> {
+    pub(crate) fn sync_interval(&self) -> Option<std::time::Duration> {
         let mut named = self.options.iter().filter(|(name, _)| name.ends_with(".user.file.metadata.sync.interval"));
         super::property::duration(named.next()?.1)
     }

@@ -40,7 +40,7 @@ use crate::rt::task::Scope;
 use crate::rt::time::timeout_at;
 
 /// Most bytes that one read gives: a frame holds them with room to spare.
-pub const READ_BYTES_MAX: u32 = 4 << 20;
+pub(crate) const READ_BYTES_MAX: u32 = 4 << 20;
 
 /// Why a worker stopped.
 #[derive(Debug, thiserror::Error)]

@@ -51,7 +51,7 @@ impl Report {
     }
 
     /// A heartbeat got no answer: its changes are still to be told, unless undone since.
-    pub fn merge_back(&mut self, failed: Delta) {
+    pub(crate) fn merge_back(&mut self, failed: Delta) {
         self.pending.added.extend(failed.added.into_iter().filter(|block| self.held.contains(block)));
         self.pending.removed.extend(failed.removed.into_iter().filter(|block| !self.held.contains(block)));
     }

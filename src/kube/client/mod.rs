@@ -214,7 +214,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::replace`].
-    pub async fn replace_status<K: ApiObject>(&self, object: &K) -> Result<Arc<K>, ApiError> {
+    pub(crate) async fn replace_status<K: ApiObject>(&self, object: &K) -> Result<Arc<K>, ApiError> {
         self.put(object, "status").await
     }
 
@@ -269,22 +269,6 @@ impl Client {
     ) -> Result<(), ApiError> {
         let target = object_path::<K>(namespace, name, "");
         self.raw(Method::DELETE, target, JSON, encode(params)?).await.map(drop)
-    }
-
-    /// Deletes all objects that a list would give.
-    ///
-    /// # Errors
-    /// As [`Client::list`].
-    pub async fn delete_all<K: ApiObject>(
-        &self,
-        namespace: &str,
-        params: &ListParams,
-        how: &DeleteParams,
-    ) -> Result<(), ApiError> {
-        let mut query = String::new();
-        selectors(&mut query, params.label_selector.as_deref(), params.field_selector.as_deref());
-        let target = with_query(collection::<K>(namespace), &query);
-        self.raw(Method::DELETE, target, JSON, encode(how)?).await.map(drop)
     }
 
     /// Assigns a pod to a node. `pod` may name a uid: then only that pod.

@@ -64,7 +64,7 @@ async fn is_there<O: ApiObject>(client: &Client, owner: &O) -> Result<bool, ApiE
 }
 
 /// Who is to look when an object changes: its controller, the one that it had before, and all that select an orphan.
-pub fn concerned<O: ApiObject, K: ApiObject>(
+pub(crate) fn concerned<O: ApiObject, K: ApiObject>(
     event: &InformerEvent<K>,
     owners: &Informer<O>,
     selector: fn(&O) -> &LabelSelector,

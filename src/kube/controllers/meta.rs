@@ -61,12 +61,12 @@ pub fn terminating(meta: &ObjectMeta) -> bool {
 }
 
 /// Whether it carries a finalizer.
-pub fn has_finalizer(meta: &ObjectMeta, finalizer: &str) -> bool {
+pub(crate) fn has_finalizer(meta: &ObjectMeta, finalizer: &str) -> bool {
     meta.finalizers.iter().flatten().any(|other| other == finalizer)
 }
 
 /// The finalizers without one of them.
-pub fn without_finalizer(meta: &ObjectMeta, finalizer: &str) -> Vec<String> {
+pub(crate) fn without_finalizer(meta: &ObjectMeta, finalizer: &str) -> Vec<String> {
     meta.finalizers.iter().flatten().filter(|other| *other != finalizer).cloned().collect()
 }
 
@@ -81,12 +81,12 @@ pub fn controlled_by(meta: &ObjectMeta, owner: &ObjectMeta) -> bool {
 }
 
 /// Whether `owner` manages the object, or nobody does.
-pub fn claimable(meta: &ObjectMeta, owner: &ObjectMeta) -> bool {
+pub(crate) fn claimable(meta: &ObjectMeta, owner: &ObjectMeta) -> bool {
     controller_of(meta).is_none_or(|reference| Some(&reference.uid) == owner.uid.as_ref())
 }
 
 /// The reference that makes `owner` the managing owner, as `metav1.NewControllerRef` does.
-pub fn controller_ref<K: Resource<DynamicType = ()>>(owner: &K) -> OwnerReference {
+pub(crate) fn controller_ref<K: Resource<DynamicType = ()>>(owner: &K) -> OwnerReference {
     let meta = owner.meta();
     OwnerReference {
         api_version: K::api_version(&()).into_owned(),
@@ -99,7 +99,7 @@ pub fn controller_ref<K: Resource<DynamicType = ()>>(owner: &K) -> OwnerReferenc
 }
 
 /// The key of the controlling owner, if that is a `kind`.
-pub fn owner_key(meta: &ObjectMeta, kind: &str) -> Option<ObjectKey> {
+pub(crate) fn owner_key(meta: &ObjectMeta, kind: &str) -> Option<ObjectKey> {
     let owner = controller_of(meta).filter(|owner| owner.kind == kind)?;
     Some(ObjectKey::new(namespace(meta), &*owner.name))
 }

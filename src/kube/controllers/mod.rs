@@ -9,19 +9,19 @@ pub mod pod;
 
 pub mod node;
 
-pub mod taints;
+pub(crate) mod taints;
 
-pub mod hash;
+pub(crate) mod hash;
 
-pub mod revision;
+pub(crate) mod revision;
 
-pub mod shared;
+pub(crate) mod shared;
 
 pub mod expectations;
 
-pub mod setback;
+pub(crate) mod setback;
 
-pub mod claim;
+pub(crate) mod claim;
 
 pub mod replicaset;
 
@@ -43,9 +43,9 @@ pub mod pod_gc;
 
 pub mod garbage_collector;
 
-pub mod protection;
+pub(crate) mod protection;
 
-pub mod pace;
+pub(crate) mod pace;
 
 pub mod manager;
 

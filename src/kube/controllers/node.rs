@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Node, NodeCondition, Taint};
 /// The zone label.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 /// The region label.
-pub const REGION: &str = "topology.kubernetes.io/region";
+pub(crate) const REGION: &str = "topology.kubernetes.io/region";
 
 /// One of its conditions.
 pub fn condition<'a>(node: &'a Node, kind: &str) -> Option<&'a NodeCondition> {

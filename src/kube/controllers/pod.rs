@@ -34,7 +34,7 @@ pub fn is_ready(pod: &Pod) -> bool {
 }
 
 /// Running and ready: what a StatefulSet waits for.
-pub fn is_running_and_ready(pod: &Pod) -> bool {
+pub(crate) fn is_running_and_ready(pod: &Pod) -> bool {
     phase(pod) == "Running" && is_ready(pod)
 }
 
@@ -45,17 +45,17 @@ pub fn ready_since(pod: &Pod) -> Option<Timestamp> {
 }
 
 /// Ready for at least `min_ready_seconds`.
-pub fn is_available(pod: &Pod, min_ready_seconds: i32, now: Timestamp) -> bool {
+pub(crate) fn is_available(pod: &Pod, min_ready_seconds: i32, now: Timestamp) -> bool {
     ready_since(pod).is_some_and(|since| min_ready_seconds <= 0 || after(since, seconds(min_ready_seconds)) <= now)
 }
 
 /// Neither ended nor on its way out.
-pub fn is_active(pod: &Pod) -> bool {
+pub(crate) fn is_active(pod: &Pod) -> bool {
     !is_finished(pod) && !terminating(&pod.metadata)
 }
 
 /// A pod of `template` for `owner`, not yet named.
-pub fn from_template(template: &PodTemplateSpec, namespace: &str, owner: OwnerReference) -> Pod {
+pub(crate) fn from_template(template: &PodTemplateSpec, namespace: &str, owner: OwnerReference) -> Pod {
     let described = template.metadata.clone().unwrap_or_default();
     Pod {
         metadata: ObjectMeta {
@@ -72,11 +72,11 @@ pub fn from_template(template: &PodTemplateSpec, namespace: &str, owner: OwnerRe
 }
 
 /// The pod's spec, made if it has none.
-pub fn spec_mut(pod: &mut Pod) -> &mut PodSpec {
+pub(crate) fn spec_mut(pod: &mut Pod) -> &mut PodSpec {
     pod.spec.get_or_insert_default()
 }
 
 /// Sets a label.
-pub fn set_label(meta: &mut ObjectMeta, key: &str, value: impl Into<String>) {
+pub(crate) fn set_label(meta: &mut ObjectMeta, key: &str, value: impl Into<String>) {
     meta.labels.get_or_insert_default().insert(key.into(), value.into());
 }

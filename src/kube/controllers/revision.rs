@@ -111,7 +111,7 @@ fn template_labels(template: &PodTemplateSpec) -> impl Iterator<Item = (String, 
 }
 
 /// The hash part of a revision's name.
-pub fn hash_of(revision: &ControllerRevision) -> &str {
+pub(crate) fn hash_of(revision: &ControllerRevision) -> &str {
     label(&revision.metadata, HASH).unwrap_or_default()
 }
 

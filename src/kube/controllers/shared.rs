@@ -99,7 +99,7 @@ impl Shared {
     }
 
     /// The pods of a namespace that `choose` wants.
-    pub fn pods_in(&self, namespace: &str, choose: impl Fn(&Pod) -> bool) -> Vec<Arc<Pod>> {
+    pub(crate) fn pods_in(&self, namespace: &str, choose: impl Fn(&Pod) -> bool) -> Vec<Arc<Pod>> {
         self.pods.with(|all| {
             let from = all.range(ObjectKey::new(namespace, "")..);
             let inside = from.take_while(|(key, _)| key.namespace == namespace).map(|(_, pod)| pod);
@@ -111,7 +111,7 @@ impl Shared {
     ///
     /// # Errors
     /// As [`Client::create`].
-    pub async fn create_pod(&self, pod: &Pod) -> Result<Arc<Pod>, ApiError> {
+    pub(crate) async fn create_pod(&self, pod: &Pod) -> Result<Arc<Pod>, ApiError> {
         self.pace.turn().await;
         self.client.create(pod).await
     }
@@ -135,7 +135,7 @@ pub fn only(uid: &str) -> Option<Preconditions> {
 ///
 /// # Errors
 /// Any other.
-pub fn absent_is_fine<T>(result: Result<T, ApiError>) -> Result<(), ApiError> {
+pub(crate) fn absent_is_fine<T>(result: Result<T, ApiError>) -> Result<(), ApiError> {
     match result {
         Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),
@@ -143,7 +143,7 @@ pub fn absent_is_fine<T>(result: Result<T, ApiError>) -> Result<(), ApiError> {
 }
 
 /// Puts the keys that `keys` makes of each event into `queue`, for as long as the scope lives.
-pub fn feed<K: ApiObject>(
+pub(crate) fn feed<K: ApiObject>(
     scope: &Scope,
     informer: &Informer<K>,
     queue: &WorkQueue<ObjectKey>,

@@ -35,7 +35,7 @@ pub async fn is_mounted(host: &dyn VolumeHost, target: &str) -> Result<bool, Mou
 ///
 /// # Errors
 /// The first error but that nothing is mounted.
-pub async fn unmount_all(host: &dyn VolumeHost, target: &str) -> Result<(), MountError> {
+pub(crate) async fn unmount_all(host: &dyn VolumeHost, target: &str) -> Result<(), MountError> {
     loop {
         match host.unmount(target.to_owned()).await {
             Ok(()) => {}

@@ -164,7 +164,7 @@ pub struct TargetLocks(Arc<Mutex<std::collections::BTreeSet<String>>>);
 
 impl TargetLocks {
     /// Takes the lock of `target` if it is free; upstream's plugins answer `Aborted` otherwise and are asked again.
-    pub fn try_lock(&self, target: &str) -> Option<TargetGuard> {
+    pub(crate) fn try_lock(&self, target: &str) -> Option<TargetGuard> {
         let taken = lock(&self.0).insert(target.to_owned());
         taken.then(|| TargetGuard { locks: self.clone(), target: target.to_owned() })
     }

@@ -24,13 +24,13 @@ use crate::rt::time::{Duration, Instant, sleep};
 pub const FLUID_DRIVER: &str = "fuse.csi.fluid.io";
 
 /// Attribute with the path of the fuse on the node: `{mountRoot}/{namespace}/{name}/alluxio-fuse`.
-pub const FLUID_PATH: &str = "fluid_path";
+pub(crate) const FLUID_PATH: &str = "fluid_path";
 
 /// Attribute with the type of the mount, `fuse.alluxio-fuse`.
-pub const MOUNT_TYPE: &str = "mount_type";
+pub(crate) const MOUNT_TYPE: &str = "mount_type";
 
 /// Attribute with the label of the nodes that run a fuse pod for the volume.
-pub const FUSE_LABEL: &str = "mount_pod_node_selector_key";
+pub(crate) const FUSE_LABEL: &str = "mount_pod_node_selector_key";
 
 /// The plugin's numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,7 +97,7 @@ fn fluid_path(volume: &CsiVolume) -> Result<String, CsiError> {
 }
 
 /// The node label that makes a fuse pod run: `fluid.io/f-{namespace}-{name}`, unless the volume names another.
-pub fn fuse_label(volume: &CsiVolume) -> String {
+pub(crate) fn fuse_label(volume: &CsiVolume) -> String {
     let given = volume.attributes.get(FUSE_LABEL).cloned();
     given.unwrap_or_else(|| {
         let part = |key: &str| volume.attributes.get(key).cloned().unwrap_or_default();
@@ -219,7 +219,7 @@ fn fuses<'a>(mounts: &'a [(Mount, bool)], mount_root: &str) -> BTreeMap<String, 
 }
 
 /// The pod mounts that share no peer group with the living mount of their fuse. Without a living fuse none is mended.
-pub fn plan_recovery(mounts: &[(Mount, bool)], config: &FluidPluginConfig) -> Vec<Broken> {
+pub(crate) fn plan_recovery(mounts: &[(Mount, bool)], config: &FluidPluginConfig) -> Vec<Broken> {
     let mut plan = Vec::new();
     let pods = format!("{}/pods", config.kubelet_root);
     for (volume, (global, _)) in fuses(mounts, &config.mount_root).into_iter().filter(|(_, (_, answers))| *answers) {

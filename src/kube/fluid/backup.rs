@@ -62,12 +62,12 @@ impl BackupLocation {
     }
 
     /// The file with the metadata of a dataset.
-    pub fn metadata_file(&self, namespace: &str, name: &str) -> String {
+    pub(crate) fn metadata_file(&self, namespace: &str, name: &str) -> String {
         format!("{}metadata-backup-{name}-{namespace}.gz", self.directory())
     }
 
     /// The file that tells how much there was.
-    pub fn info_file(&self, namespace: &str, name: &str) -> String {
+    pub(crate) fn info_file(&self, namespace: &str, name: &str) -> String {
         format!("{}{name}-{namespace}.yaml", self.directory())
     }
 

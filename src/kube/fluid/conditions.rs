@@ -30,7 +30,7 @@ pub fn is_there(conditions: &[Condition], type_: &str) -> bool {
 }
 
 /// What the phase of a dataset makes of its condition `Ready`.
-pub fn of_dataset(conditions: &mut Vec<Condition>, phase: DatasetPhase) {
+pub(crate) fn of_dataset(conditions: &mut Vec<Condition>, phase: DatasetPhase) {
     let ready = phase == DatasetPhase::Bound;
     let message = if ready { "The ddc runtime is ready." } else { "The ddc runtime is not ready." };
     set(conditions, "Ready", ready, "DatasetReady", message);

@@ -20,10 +20,10 @@ use crate::controllers::manager::{self, ControllerManagerConfig};
 use crate::rt::task::Scope;
 
 /// Lease of `dataset-controller`.
-pub const DATASET_LEASE: &str = "dataset.data.fluid.io";
+pub(crate) const DATASET_LEASE: &str = "dataset.data.fluid.io";
 
 /// Lease of a runtime controller: `alluxio.data.fluid.io`.
-pub fn runtime_lease<K: RuntimeKind>() -> String {
+pub(crate) fn runtime_lease<K: RuntimeKind>() -> String {
     format!("{}.data.fluid.io", K::FLAVOR.word())
 }
 

@@ -18,7 +18,7 @@ use crate::rt::task::Scope;
 use crate::rt::time::Duration;
 
 /// Keeps a dataset while it is in use.
-pub const FINALIZER: &str = "fluid-dataset-controller-finalizer";
+pub(crate) const FINALIZER: &str = "fluid-dataset-controller-finalizer";
 
 /// The controller's numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -95,7 +95,7 @@ impl Flavor {
     }
 
     /// Where a node keeps the mount of a dataset: `/runtime-mnt/alluxio/default/hbase`.
-    pub fn mount_root(self, namespace: &str, name: &str) -> String {
+    pub(crate) fn mount_root(self, namespace: &str, name: &str) -> String {
         format!("/runtime-mnt/{}/{namespace}/{name}", self.word())
     }
 
@@ -109,7 +109,7 @@ impl Flavor {
     }
 
     /// `mount_type` of the volume: what `/proc/mounts` shows when the mount is there.
-    pub const fn mount_type(self) -> &'static str {
+    pub(crate) const fn mount_type(self) -> &'static str {
         match self {
             Self::Alluxio => "fuse.alluxio-fuse",
             Self::GooseFs => "fuse.goosefs-fuse",

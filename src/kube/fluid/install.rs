@@ -18,9 +18,9 @@ pub const DATASET_CONTROLLER: &str = "dataset-controller";
 /// Name of the CSI plugin's DaemonSet.
 pub const CSI_PLUGIN: &str = "csi-nodeplugin-fluid";
 /// Where the kubelet keeps its directories: `csi.kubelet.rootDir`.
-pub const KUBELET_ROOT: &str = "/var/lib/kubelet";
+pub(crate) const KUBELET_ROOT: &str = "/var/lib/kubelet";
 /// Where fuse pods mount: `runtime.mountRoot`.
-pub const MOUNT_ROOT: &str = "/runtime-mnt";
+pub(crate) const MOUNT_ROOT: &str = "/runtime-mnt";
 
 /// Name of a flavor's controller: `goosefsruntime-controller`.
 pub fn runtime_controller(flavor: Flavor) -> String {

@@ -8,11 +8,11 @@ use super::flavor::Flavor;
 /// On pods and sets: `{namespace}-{name}` of their dataset.
 pub const DATASET: &str = "fluid.io/dataset";
 /// On workers: whether they share their node with those of other datasets.
-pub const PLACEMENT: &str = "fluid.io/dataset-placement";
+pub(crate) const PLACEMENT: &str = "fluid.io/dataset-placement";
 /// On nodes: how many datasets have workers there.
-pub const DATASET_COUNT: &str = "fluid.io/dataset-num";
+pub(crate) const DATASET_COUNT: &str = "fluid.io/dataset-num";
 /// On nodes: the one dataset whose workers may be there.
-pub const EXCLUSIVE: &str = "fluid_exclusive";
+pub(crate) const EXCLUSIVE: &str = "fluid_exclusive";
 
 /// Longest name of a label, after its prefix.
 const LONGEST: usize = 63;
@@ -39,7 +39,7 @@ pub fn fuse(namespace: &str, name: &str, uid: &str) -> String {
 }
 
 /// Value of [`EXCLUSIVE`].
-pub fn exclusive(namespace: &str, name: &str) -> String {
+pub(crate) fn exclusive(namespace: &str, name: &str) -> String {
     format!("{namespace}_{name}")
 }
 

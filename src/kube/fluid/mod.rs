@@ -13,7 +13,7 @@ pub mod dataset;
 pub mod flavor;
 pub mod images;
 pub mod install;
-pub mod labels;
+pub(crate) mod labels;
 pub mod node;
 pub mod operation;
 pub mod ports;
@@ -22,7 +22,7 @@ pub mod profile;
 pub mod runtime;
 pub mod tool;
 mod update;
-pub mod webhook;
+pub(crate) mod webhook;
 
 use super::kind::Kinds;
 

@@ -67,7 +67,7 @@ impl Ports {
     }
 
     /// Gives ports back.
-    pub fn give_back(&mut self, ports: impl IntoIterator<Item = u16>) {
+    pub(crate) fn give_back(&mut self, ports: impl IntoIterator<Item = u16>) {
         for port in ports {
             self.taken.remove(&port);
         }

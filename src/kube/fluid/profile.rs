@@ -146,7 +146,7 @@ impl Profile {
     };
 
     /// Whether the events of all kinds of operations have the same reasons, which came with their list of locks.
-    pub fn operations_told_alike(&self) -> bool {
+    pub(crate) fn operations_told_alike(&self) -> bool {
         self.second_operation == SecondOperation::Run
     }
 

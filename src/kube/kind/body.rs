@@ -66,7 +66,7 @@ impl Body {
     }
 
     /// All values.
-    pub fn to_map(&self) -> Map<String, Value> {
+    pub(crate) fn to_map(&self) -> Map<String, Value> {
         self.iter().map(|(name, field)| (name.to_owned(), field.tree().clone())).collect()
     }
 }
@@ -148,7 +148,7 @@ impl Field {
     ///
     /// # Errors
     /// It cannot be read.
-    pub fn of_text(text: &RawValue) -> serde_json::Result<Self> {
+    pub(crate) fn of_text(text: &RawValue) -> serde_json::Result<Self> {
         let brackets = text.get().bytes().filter(|byte| matches!(byte, b'[' | b'{')).count();
         if brackets > BRACKETS_MAX {
             // It may be deeper than what can be read.

@@ -26,10 +26,10 @@ use crate::matching::amount::canonicalize;
 
 /// How long pods stay on a node that is not ready or not reachable: kube-apiserver's
 /// `--default-not-ready-toleration-seconds` and `--default-unreachable-toleration-seconds`.
-pub const TOLERATION_SECONDS: i64 = 300;
+pub(crate) const TOLERATION_SECONDS: i64 = 300;
 
 /// `terminationGracePeriodSeconds` of a pod.
-pub const GRACE_SECONDS: i64 = 30;
+pub(crate) const GRACE_SECONDS: i64 = 30;
 
 /// The mode of the files of a Secret or ConfigMap volume.
 const VOLUME_FILE_MODE: i32 = 0o644;
@@ -87,7 +87,7 @@ fn tolerate(tolerations: &mut Vec<Toleration>, key: &str) {
 }
 
 /// The spec of a Pod or of a template.
-pub fn pod_spec(spec: &mut PodSpec) {
+pub(crate) fn pod_spec(spec: &mut PodSpec) {
     or_zero(&mut spec.restart_policy, "Always");
     or(&mut spec.termination_grace_period_seconds, GRACE_SECONDS);
     or_zero(&mut spec.dns_policy, "ClusterFirst");
@@ -207,7 +207,7 @@ pub fn replica_set(set: &mut ReplicaSet) {
 }
 
 /// A StatefulSet.
-pub fn stateful_set(set: &mut StatefulSet) {
+pub(crate) fn stateful_set(set: &mut StatefulSet) {
     let spec = &mut set.spec;
     or(&mut spec.replicas, 1);
     or_zero(&mut spec.pod_management_policy, "OrderedReady");
@@ -233,7 +233,7 @@ pub fn stateful_set(set: &mut StatefulSet) {
 }
 
 /// A DaemonSet.
-pub fn daemon_set(set: &mut DaemonSet) {
+pub(crate) fn daemon_set(set: &mut DaemonSet) {
     let spec = &mut set.spec;
     or(&mut spec.revision_history_limit, 10);
     let strategy = spec.update_strategy.get_or_insert_with(DaemonSetUpdateStrategy::default);
@@ -295,7 +295,7 @@ pub fn secret(secret: &mut Secret) {
 }
 
 /// A PersistentVolume.
-pub fn persistent_volume(volume: &mut PersistentVolume) {
+pub(crate) fn persistent_volume(volume: &mut PersistentVolume) {
     let Some(spec) = &mut volume.spec else { return };
     or_zero(&mut spec.persistent_volume_reclaim_policy, "Retain");
     or(&mut spec.volume_mode, "Filesystem");

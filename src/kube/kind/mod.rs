@@ -4,9 +4,9 @@
 //! says how the kind is called, where it lives, what its selectors may ask for, and how an object of it is decoded and
 //! filled with defaults. It does not say what the kind means: that is for its controller.
 
-pub mod body;
+pub(crate) mod body;
 mod builtin;
-pub mod defaults;
+pub(crate) mod defaults;
 pub mod fields;
 pub mod own;
 pub mod strict;
@@ -163,17 +163,17 @@ impl Kind {
 
     /// What [`Kind::decode`] gives, if `json` is what the kind's type writes to the last byte: then it has no field that the
     /// type does not know, and is read in one pass. Nothing for any other text.
-    pub fn decode_own(&self, json: &[u8]) -> Option<Parts> {
+    pub(crate) fn decode_own(&self, json: &[u8]) -> Option<Parts> {
         (self.decode_own)(json)
     }
 
     /// The same for a status update, which is about nothing else: what is neither metadata nor status may be missing.
-    pub fn decode_own_status(&self, json: &[u8]) -> Option<Parts> {
+    pub(crate) fn decode_own_status(&self, json: &[u8]) -> Option<Parts> {
         if !self.status_has_defaults && (self.wrote)(json) { own::status_parts(json) } else { self.decode_own(json) }
     }
 
     /// Whether a new object's status is dropped. Nodes keep theirs: kubelets register with it.
-    pub fn begins_without_status(&self) -> bool {
+    pub(crate) fn begins_without_status(&self) -> bool {
         self.has_status && self.kind != "Node"
     }
 
@@ -316,7 +316,7 @@ impl Kinds {
 
     /// Adds a custom kind, as applying its definition would.
     #[must_use]
-    pub fn with_custom<K: ApiObject + CustomResourceExt>(mut self) -> Self {
+    pub(crate) fn with_custom<K: ApiObject + CustomResourceExt>(mut self) -> Self {
         self.add(Kind::custom::<K>());
         self
     }
@@ -363,7 +363,7 @@ impl Kinds {
     }
 
     /// By what a path says.
-    pub fn by_plural(&self, group: &str, version: &str, plural: &str) -> Option<KindId> {
+    pub(crate) fn by_plural(&self, group: &str, version: &str, plural: &str) -> Option<KindId> {
         self.called(plural).find(|id| self.get(*id).group == group && self.get(*id).version == version)
     }
 

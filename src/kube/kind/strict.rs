@@ -52,7 +52,7 @@ pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<(T, Vec<String>), Mi
 ///
 /// # Errors
 /// The first value that does not fit, or the first field that is not known.
-pub fn decode_known<T: DeserializeOwned>(value: &Value) -> Result<T, Misfit> {
+pub(crate) fn decode_known<T: DeserializeOwned>(value: &Value) -> Result<T, Misfit> {
     let (decoded, unknown) = decode(value)?;
     let first = unknown.into_iter().next();
     first.map_or(Ok(decoded), |path| Err(Misfit { path, what: "unknown field".into(), unknown: Vec::new() }))

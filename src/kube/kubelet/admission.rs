@@ -23,7 +23,7 @@ pub struct Refusal {
 
 impl Refusal {
     /// Whether other labels of the node would have let the pod in.
-    pub fn is_for_labels(&self) -> bool {
+    pub(crate) fn is_for_labels(&self) -> bool {
         self.reason == "NodeAffinity"
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Container, EnvVarSource, Pod, Secret};
 
-use super::config::{Capacity, USUAL_CAPACITY};
+use super::config::Capacity;
 use super::downward::resource_value;
 use crate::runtime::EnvValue;
 
@@ -22,7 +22,7 @@ pub struct References {
 }
 
 /// Names of the ConfigMaps and Secrets that a container's environment refers to.
-pub fn referred(container: &Container) -> (Vec<String>, Vec<String>) {
+pub(crate) fn referred(container: &Container) -> (Vec<String>, Vec<String>) {
     let (mut maps, mut secrets) = (Vec::new(), Vec::new());
     for from in container.env_from.iter().flatten() {
         maps.extend(from.config_map_ref.as_ref().map(|r| r.name.clone()));
@@ -50,20 +50,10 @@ pub struct Facts {
     pub node: String,
 }
 
-/// The environment of `container`.
+/// The environment of `container`, on a node of this size.
 ///
 /// # Errors
 /// The message of `CreateContainerConfigError`: which object or key is missing.
-pub fn environment(
-    container: &Container,
-    pod: &Pod,
-    refs: &References,
-    facts: &Facts,
-) -> Result<Vec<EnvValue>, String> {
-    environment_on(container, pod, refs, facts, &USUAL_CAPACITY)
-}
-
-/// As [`environment`], on a node of this size.
 pub(super) fn environment_on(
     container: &Container,
     pod: &Pod,
@@ -155,7 +145,7 @@ fn from_source(
 }
 
 /// The downward API's value of a field path.
-pub fn field_value(path: &str, pod: &Pod, facts: &Facts) -> Option<String> {
+pub(crate) fn field_value(path: &str, pod: &Pod, facts: &Facts) -> Option<String> {
     let meta = &pod.metadata;
     let keyed = |list: &Option<BTreeMap<String, String>>, name: &str| {
         let key = path.strip_prefix(name)?.strip_prefix("['")?.strip_suffix("']")?;
@@ -212,6 +202,7 @@ mod tests {
     use k8s_openapi::api::core::v1::{EnvVar, ObjectFieldSelector, SecretKeySelector};
 
     use super::*;
+    use crate::kubelet::config::USUAL_CAPACITY;
 
     #[test]
     fn references_are_expanded_as_upstream_does() {
@@ -241,11 +232,11 @@ mod tests {
         let container = Container { env: Some(vec![var("P", source), derived]), ..Container::default() };
         let facts = Facts { pod_ip: "10.0.0.1".into(), host_ip: "10.0.0.9".into(), node: "n".into() };
         let mut refs = References::default();
-        let missing = environment(&container, &Pod::default(), &refs, &facts);
+        let missing = environment_on(&container, &Pod::default(), &refs, &facts, &USUAL_CAPACITY);
         assert_eq!(missing, Err("secret \"s\" not found".into()));
         let data = [("k".to_owned(), ByteString(b"hunter2".to_vec()))];
         refs.secrets.insert("s".into(), Secret { data: Some(data.into()), ..Secret::default() });
-        let env = environment(&container, &Pod::default(), &refs, &facts).unwrap();
+        let env = environment_on(&container, &Pod::default(), &refs, &facts, &USUAL_CAPACITY).unwrap();
         assert_eq!(env[1].value, "<hunter2>");
         assert!(!format!("{env:?}").contains("hunter2"), "{env:?}");
     }
@@ -270,8 +261,9 @@ mod tests {
                 ..EnvVarSource::default()
             };
             let container = Container { env: Some(vec![var("X", source)]), ..Container::default() };
-            let got =
-                environment(&container, &pod, &References::default(), &facts).ok().map(|env| env[0].value.clone());
+            let got = environment_on(&container, &pod, &References::default(), &facts, &USUAL_CAPACITY)
+                .ok()
+                .map(|env| env[0].value.clone());
             assert_eq!(got.as_deref(), want, "{path}");
         }
     }

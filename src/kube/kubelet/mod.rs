@@ -23,15 +23,15 @@ pub mod probe;
 
 pub mod pod;
 
-pub mod admission;
+pub(crate) mod admission;
 
 #[doc(hidden)]
 pub mod downward;
-pub mod environment;
+pub(crate) mod environment;
 
-pub mod volumes;
+pub(crate) mod volumes;
 
-pub mod pod_status;
+pub(crate) mod pod_status;
 
 pub mod node;
 

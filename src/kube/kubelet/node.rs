@@ -188,7 +188,7 @@ impl NodeKeeper {
     }
 
     /// Renews the lease, for ever.
-    pub async fn keep_lease(self) {
+    pub(crate) async fn keep_lease(self) {
         let mut ticks = interval(self.config.lease_renew);
         let mut held = None;
         loop {
@@ -245,7 +245,7 @@ impl NodeKeeper {
     }
 
     /// Looks what there is and tells the status, for ever.
-    pub async fn keep_status(self) {
+    pub(crate) async fn keep_status(self) {
         let mut ticks = interval(self.config.status_compute);
         let mut told: Option<(Findings, NodeStatus, Instant)> = None;
         loop {

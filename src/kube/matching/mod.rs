@@ -7,7 +7,7 @@ pub mod taint;
 
 pub mod selector;
 
-pub mod amount;
+pub(crate) mod amount;
 
 pub use amount::{milli, whole};
 pub use selector::{Labels, labels_match, node_matches, pod_selects_node};

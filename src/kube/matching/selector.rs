@@ -28,7 +28,7 @@ pub fn node_matches(selector: &NodeSelector, node: &Node) -> bool {
 }
 
 /// Whether `node` satisfies every requirement of `term`. An empty term matches nothing.
-pub fn term_matches(term: &NodeSelectorTerm, node: &Node) -> bool {
+pub(crate) fn term_matches(term: &NodeSelectorTerm, node: &Node) -> bool {
     let expressions = term.match_expressions.as_deref().unwrap_or_default();
     let fields = term.match_fields.as_deref().unwrap_or_default();
     if expressions.is_empty() && fields.is_empty() {

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Taint, Toleration};
 /// The effect that keeps new pods away.
 pub const NO_SCHEDULE: &str = "NoSchedule";
 /// The effect that new pods rather avoid.
-pub const PREFER_NO_SCHEDULE: &str = "PreferNoSchedule";
+pub(crate) const PREFER_NO_SCHEDULE: &str = "PreferNoSchedule";
 /// The effect that keeps new pods away and evicts running ones.
 pub const NO_EXECUTE: &str = "NoExecute";
 

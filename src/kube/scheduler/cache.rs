@@ -58,7 +58,7 @@ impl Cache {
     }
 
     /// A node is gone. Its pods stay known.
-    pub fn node_gone(&mut self, name: &str) -> ClusterEvent {
+    pub(crate) fn node_gone(&mut self, name: &str) -> ClusterEvent {
         self.snapshot.nodes.remove(name);
         ClusterEvent::NodeGone
     }
@@ -89,7 +89,7 @@ impl Cache {
     }
 
     /// The pod counts on `node` from now on, and its claims are spoken for.
-    pub fn assume(&mut self, pod: &Arc<PodInfo>, node: &str, claims: Vec<(Key, AssumedClaim)>) {
+    pub(crate) fn assume(&mut self, pod: &Arc<PodInfo>, node: &str, claims: Vec<(Key, AssumedClaim)>) {
         self.put(node, pod.clone());
         self.assumed.insert(pod.key.clone(), claims.iter().map(|(key, _)| key.clone()).collect());
         if !claims.is_empty() {
@@ -116,7 +116,7 @@ impl Cache {
     }
 
     /// Whether the pod's binding is under way.
-    pub fn is_assumed(&self, key: &Key) -> bool {
+    pub(crate) fn is_assumed(&self, key: &Key) -> bool {
         self.assumed.contains_key(key)
     }
 

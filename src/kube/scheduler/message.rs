@@ -34,7 +34,7 @@ pub fn available(nodes: usize, reasons: &BTreeMap<&str, usize>) -> String {
 }
 
 /// How often each reason was given.
-pub fn histogram<'a>(verdicts: impl IntoIterator<Item = &'a Rejection>) -> BTreeMap<&'a str, usize> {
+pub(crate) fn histogram<'a>(verdicts: impl IntoIterator<Item = &'a Rejection>) -> BTreeMap<&'a str, usize> {
     let mut reasons = BTreeMap::new();
     for reason in verdicts.into_iter().flat_map(|rejection| &rejection.reasons) {
         *reasons.entry(reason.as_str()).or_default() += 1;

@@ -35,7 +35,7 @@ pub mod queue;
 
 pub mod cache;
 
-pub mod bind;
+pub(crate) mod bind;
 
 mod run;
 

@@ -134,7 +134,7 @@ fn best(candidates: Vec<(String, Vec<Arc<PodInfo>>)>) -> Option<(String, Vec<Arc
 }
 
 /// Pods of lower priority that were promised the same node: their promise is taken back.
-pub fn overruled(nominated: &Nominated, pod: &PodInfo, node: &str) -> Vec<Arc<PodInfo>> {
+pub(crate) fn overruled(nominated: &Nominated, pod: &PodInfo, node: &str) -> Vec<Arc<PodInfo>> {
     let lower = |(name, other): &&(String, Arc<PodInfo>)| name == node && other.priority() < pod.priority();
     nominated.values().filter(lower).map(|(_, other)| other.clone()).collect()
 }

@@ -51,7 +51,7 @@ impl Resources {
     }
 
     /// Takes away what was added before.
-    pub fn subtract(&mut self, less: &Self) {
+    pub(crate) fn subtract(&mut self, less: &Self) {
         self.cpu = self.cpu.saturating_sub(less.cpu);
         self.memory = self.memory.saturating_sub(less.memory);
         for (name, amount) in &less.other {

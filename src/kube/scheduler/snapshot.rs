@@ -113,7 +113,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// The node, to be changed.
-    pub fn node_mut(&mut self, name: &str) -> Option<&mut NodeInfo> {
+    pub(crate) fn node_mut(&mut self, name: &str) -> Option<&mut NodeInfo> {
         self.nodes.get_mut(name).map(Arc::make_mut)
     }
 

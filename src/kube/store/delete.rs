@@ -19,9 +19,9 @@ use crate::kind::defaults::GRACE_SECONDS;
 use crate::kind::{Kind, KindId, ObjectKey};
 
 /// The finalizer of an object whose dependents go first; the garbage collector takes it away.
-pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
+pub(crate) const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 /// The finalizer of an object whose dependents stay; the garbage collector takes it away.
-pub const ORPHAN_FINALIZER: &str = "orphan";
+pub(crate) const ORPHAN_FINALIZER: &str = "orphan";
 
 /// What becomes of an object's dependents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -126,7 +126,7 @@ impl Store {
     ///
     /// # Errors
     /// The first refusal.
-    pub fn delete_all(
+    pub(crate) fn delete_all(
         &mut self,
         id: KindId,
         selection: &Selection,

@@ -27,18 +27,18 @@ fn status(code: u16, reason: &str, message: &str) -> Status {
 }
 
 /// 404.
-pub fn not_found(kind: &Kind, name: &str) -> Refusal {
+pub(crate) fn not_found(kind: &Kind, name: &str) -> Refusal {
     let message = format!("{} \"{name}\" not found", kind.resource());
     status(404, "NotFound", &message).with_details(details(kind, name)).boxed()
 }
 
 /// 404 for a path that nothing answers.
-pub fn no_such_resource() -> Refusal {
+pub(crate) fn no_such_resource() -> Refusal {
     status(404, "NotFound", "the server could not find the requested resource").boxed()
 }
 
 /// 409, name taken.
-pub fn already_exists(kind: &Kind, name: &str) -> Refusal {
+pub(crate) fn already_exists(kind: &Kind, name: &str) -> Refusal {
     let message = format!("{} \"{name}\" already exists", kind.resource());
     status(409, "AlreadyExists", &message).with_details(details(kind, name)).boxed()
 }
@@ -72,13 +72,13 @@ pub fn required(field: &str) -> FieldError {
 }
 
 /// A field that may not be so. `value` must be no secret.
-pub fn invalid_value(field: &str, value: &str, why: &str) -> FieldError {
+pub(crate) fn invalid_value(field: &str, value: &str, why: &str) -> FieldError {
     let message = format!("Invalid value: {value:?}: {why}");
     FieldError { field: field.into(), reason: "FieldValueInvalid", message }
 }
 
 /// A field that may not be touched.
-pub fn forbidden_field(field: &str, why: &str) -> FieldError {
+pub(crate) fn forbidden_field(field: &str, why: &str) -> FieldError {
     FieldError { field: field.into(), reason: "FieldValueForbidden", message: format!("Forbidden: {why}") }
 }
 
@@ -101,7 +101,7 @@ pub fn invalid(kind: &Kind, name: &str, errors: &[FieldError]) -> Refusal {
 }
 
 /// 400.
-pub fn bad_request(message: &str) -> Refusal {
+pub(crate) fn bad_request(message: &str) -> Refusal {
     status(400, "BadRequest", message).boxed()
 }
 
@@ -111,7 +111,7 @@ pub fn denied(why: &str) -> Refusal {
 }
 
 /// 500: etcd did not take the request.
-pub fn storage_failed() -> Refusal {
+pub(crate) fn storage_failed() -> Refusal {
     status(500, "InternalError", "Internal error occurred: etcdserver: leader changed").boxed()
 }
 
@@ -155,12 +155,12 @@ pub fn too_large(asked: u64, now: u64) -> Refusal {
 }
 
 /// 405.
-pub fn method_not_allowed() -> Refusal {
+pub(crate) fn method_not_allowed() -> Refusal {
     status(405, "MethodNotAllowed", "the server does not allow this method on the requested resource").boxed()
 }
 
 /// 415.
-pub fn unsupported_patch(accepted: &[&str]) -> Refusal {
+pub(crate) fn unsupported_patch(accepted: &[&str]) -> Refusal {
     let message = format!(
         "the body of the request was in an unknown format - accepted media types include: {}",
         accepted.join(", ")
@@ -169,6 +169,6 @@ pub fn unsupported_patch(accepted: &[&str]) -> Refusal {
 }
 
 /// 422: a patch that does not apply.
-pub fn unprocessable(why: &str) -> Refusal {
+pub(crate) fn unprocessable(why: &str) -> Refusal {
     status(422, "Invalid", &format!("the server rejected our request due to an error in our request: {why}")).boxed()
 }

@@ -8,15 +8,15 @@
 mod admission;
 mod budget;
 pub mod delete;
-pub mod failure;
+pub(crate) mod failure;
 mod history;
 mod invariants;
 mod meta;
-pub mod object;
-pub mod patch;
+pub(crate) mod object;
+pub(crate) mod patch;
 mod schema;
 pub mod selector;
-pub mod strategic;
+pub(crate) mod strategic;
 mod subresource;
 #[cfg(test)]
 mod tests;
@@ -48,7 +48,7 @@ const BACKGROUND: [&str; 2] = ["Lease", "Event"];
 const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /// Periods for which events are young: with the API server's of 30 s, 90 s. The watch cache's `eventFreshDuration` is 75 s.
-pub const PERIODS: usize = 3;
+pub(crate) const PERIODS: usize = 3;
 
 /// The store's numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

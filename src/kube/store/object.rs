@@ -38,7 +38,7 @@ impl Object {
     }
 
     /// The same object under another version: an object as it was, in an event that came later.
-    pub fn at_version(object: &Self, version: u64) -> Self {
+    pub(crate) fn at_version(object: &Self, version: u64) -> Self {
         Self::new(version, object.meta.clone(), object.body.clone())
     }
 

@@ -20,7 +20,7 @@ pub enum Patch {
 
 impl Patch {
     /// The media types, in upstream's order.
-    pub const MEDIA_TYPES: [&str; 3] =
+    pub(crate) const MEDIA_TYPES: [&str; 3] =
         ["application/json-patch+json", "application/merge-patch+json", "application/strategic-merge-patch+json"];
 
     /// Its media type.

@@ -121,7 +121,7 @@ fn unsupported(kind: &Kind, path: &str) -> String {
 ///
 /// # Errors
 /// What cannot be understood.
-pub fn parse_labels(text: &str) -> Result<Selector, String> {
+pub(crate) fn parse_labels(text: &str) -> Result<Selector, String> {
     let mut expressions = Vec::new();
     for part in split_requirements(text).into_iter().filter(|part| !part.is_empty()) {
         expressions.push(requirement(part)?);

@@ -94,7 +94,7 @@ enum Failure {
 }
 
 /// What the attachment needs of its driver; none for another's or a finished one.
-pub fn attachment_work(attachment: &VolumeAttachment, config: &DriverConfig) -> Option<Work> {
+pub(crate) fn attachment_work(attachment: &VolumeAttachment, config: &DriverConfig) -> Option<Work> {
     let name = attachment.metadata.name.clone().unwrap_or_default();
     let finalizer = config.finalizer();
     let held = attachment.metadata.finalizers.iter().flatten().any(|f| *f == finalizer);

@@ -14,21 +14,21 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use crate::matching::{labels_match, node_matches, whole};
 
 /// On a claim: both sides of the binding are written.
-pub const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+pub(crate) const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 /// On a claim or a volume: the controller chose the other side, not the user.
-pub const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
+pub(crate) const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 /// On a claim: the node that the scheduler chose.
-pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// On a claim: who shall provision.
 pub const STORAGE_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// The same, as older provisioners read it.
-pub const BETA_STORAGE_PROVISIONER: &str = "volume.beta.kubernetes.io/storage-provisioner";
+pub(crate) const BETA_STORAGE_PROVISIONER: &str = "volume.beta.kubernetes.io/storage-provisioner";
 /// On a volume: who provisioned it.
-pub const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+pub(crate) const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 /// On a claim: its class, as it was written before there was a field.
 const BETA_STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 /// A class of this provisioner has static volumes only.
-pub const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
+pub(crate) const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 /// The label of nodes and volumes that names the zone.
 pub const ZONE: &str = "topology.kubernetes.io/zone";
 
@@ -40,7 +40,7 @@ pub fn class_of(claim: &PersistentVolumeClaim) -> &str {
 }
 
 /// The class of the volume; empty is none.
-pub fn class_of_volume(volume: &PersistentVolume) -> &str {
+pub(crate) fn class_of_volume(volume: &PersistentVolume) -> &str {
     volume.spec.as_ref().and_then(|spec| spec.storage_class_name.as_deref()).unwrap_or_default()
 }
 
@@ -60,7 +60,7 @@ pub fn is_bound(claim: &PersistentVolumeClaim) -> bool {
 }
 
 /// Whether the claim waits for its first consumer (`WaitForFirstConsumer`). An unknown class does not wait.
-pub fn waits_for_consumer(claim: &PersistentVolumeClaim, classes: &BTreeMap<String, Arc<StorageClass>>) -> bool {
+pub(crate) fn waits_for_consumer(claim: &PersistentVolumeClaim, classes: &BTreeMap<String, Arc<StorageClass>>) -> bool {
     let class = classes.get(class_of(claim));
     class.is_some_and(|class| class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer"))
 }
@@ -71,7 +71,7 @@ pub fn claim_ref(volume: &PersistentVolume) -> Option<&ObjectReference> {
 }
 
 /// Whether the volume's reference means this claim: a reference without uid means whoever has the name.
-pub fn refers_to(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+pub(crate) fn refers_to(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     claim_ref(volume).is_some_and(|r| {
         r.name == claim.metadata.name
             && r.namespace == claim.metadata.namespace
@@ -92,13 +92,13 @@ pub fn capacity(volume: &PersistentVolume) -> i64 {
 }
 
 /// Whether a node may use the volume (`spec.nodeAffinity.required`).
-pub fn usable_on(volume: &PersistentVolume, node: &Node) -> bool {
+pub(crate) fn usable_on(volume: &PersistentVolume, node: &Node) -> bool {
     let affinity = volume.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
     affinity.is_none_or(|required| node_matches(required, node))
 }
 
 /// Whether the volume offers every access mode that the claim asks for.
-pub fn offers_modes(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+pub(crate) fn offers_modes(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     let offered = volume.spec.as_ref().and_then(|spec| spec.access_modes.as_deref()).unwrap_or_default();
     claim.spec.iter().flat_map(|spec| spec.access_modes.iter().flatten()).all(|mode| offered.contains(mode))
 }
@@ -111,7 +111,7 @@ fn same_volume_mode(volume: &PersistentVolume, claim: &PersistentVolumeClaim) ->
 }
 
 /// Whether the volume is large enough, of the right kind and not being deleted.
-pub fn could_serve(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+pub(crate) fn could_serve(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     capacity(volume) >= requested(claim)
         && same_volume_mode(volume, claim)
         && volume.metadata.deletion_timestamp.is_none()
@@ -156,7 +156,7 @@ fn is_free(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
 }
 
 /// Whether the class provisions for this node: no terms are all nodes, terms are alternatives (`allowedTopologies`).
-pub fn allowed_topology(terms: Option<&[TopologySelectorTerm]>, node: &Node) -> bool {
+pub(crate) fn allowed_topology(terms: Option<&[TopologySelectorTerm]>, node: &Node) -> bool {
     let terms = terms.unwrap_or_default();
     let label = |key: &str| node.metadata.labels.as_ref().and_then(|labels| labels.get(key));
     let holds = |term: &TopologySelectorTerm| {

@@ -73,7 +73,7 @@ fn turn(name: &str) -> u32 {
 }
 
 /// The name of the volume and of the disk for a claim.
-pub fn volume_name_for(claim: &PersistentVolumeClaim) -> String {
+pub(crate) fn volume_name_for(claim: &PersistentVolumeClaim) -> String {
     format!("pvc-{}", claim.metadata.uid.as_deref().unwrap_or_default())
 }
 

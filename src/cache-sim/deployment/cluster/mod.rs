@@ -168,7 +168,7 @@ impl Cluster {
     }
 
     /// Gives a member that does not run another address; its name follows.
-    pub fn readdress(&mut self, lab: &Lab, index: usize) {
+    pub(crate) fn readdress(&mut self, lab: &Lab, index: usize) {
         let member = &mut self.members[index];
         if member.running() {
             return;
@@ -248,7 +248,7 @@ impl Cluster {
     }
 
     /// Notes programs that ended, and gives those that nobody had asked to.
-    pub fn notice_exits(&mut self, lab: &Lab) -> Vec<usize> {
+    pub(crate) fn notice_exits(&mut self, lab: &Lab) -> Vec<usize> {
         let mut ended = Vec::new();
         if self.kubernetes.is_some() {
             // Its kubelets notice, and start again what they should.
@@ -308,7 +308,7 @@ impl Cluster {
     }
 
     /// What a member is, in a word, for tables.
-    pub fn role_word(&self, index: usize) -> &'static str {
+    pub(crate) fn role_word(&self, index: usize) -> &'static str {
         use stormglass_cache::observe::Role as Raft;
         let member = &self.members[index];
         match member.plan.role {
@@ -329,7 +329,7 @@ impl Cluster {
     }
 
     /// Start times of the programs at boot: each member a little after the other, as pods come up.
-    pub fn boot_order(&self, jitter: &mut crate::base::Stream) -> Vec<(SimTime, usize)> {
+    pub(crate) fn boot_order(&self, jitter: &mut crate::base::Stream) -> Vec<(SimTime, usize)> {
         let here = |i: &usize| self.kubernetes.is_none() || self.members[*i].plan.role == Role::UnderStore;
         let mut order: Vec<_> = (0..self.members.len())
             .filter(here)

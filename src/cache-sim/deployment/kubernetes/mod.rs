@@ -223,7 +223,7 @@ impl Kubernetes {
     }
 
     /// Whether a round of Fluid's asked the masters last in vain, for whatever reason, or still waits for the answer.
-    pub fn keeps_fluid_waiting(&self) -> bool {
+    pub(crate) fn keeps_fluid_waiting(&self) -> bool {
         self.unanswered.load(Ordering::Relaxed)
     }
 
@@ -238,7 +238,7 @@ impl Kubernetes {
     }
 
     /// Mounts write into this history.
-    pub fn keep_history(&self, recorder: &Arc<Recorder>) {
+    pub(crate) fn keep_history(&self, recorder: &Arc<Recorder>) {
         self.images.keep_history(recorder);
     }
 
@@ -256,7 +256,7 @@ impl Kubernetes {
     }
 
     /// Starts a component that does not run.
-    pub fn start_component(&mut self, lab: &Lab, component: Component) {
+    pub(crate) fn start_component(&mut self, lab: &Lab, component: Component) {
         if self.components.get(&component).is_some_and(|process| lab.world.running(*process)) {
             return;
         }
@@ -277,7 +277,7 @@ impl Kubernetes {
     }
 
     /// The node on a host.
-    pub fn node_on(&self, host: HostId) -> Option<usize> {
+    pub(crate) fn node_on(&self, host: HostId) -> Option<usize> {
         self.nodes.iter().position(|node| node.machine.id.host == host)
     }
 
@@ -496,7 +496,7 @@ impl Kubernetes {
     }
 
     /// Whether any volume is shown now.
-    pub fn shows_volumes(&self) -> bool {
+    pub(crate) fn shows_volumes(&self) -> bool {
         !self.shown.is_empty()
     }
 

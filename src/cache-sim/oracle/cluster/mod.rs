@@ -96,7 +96,7 @@ pub struct RowSeen {
     pub object: String,
     /// What it shows.
     pub cells: Vec<Cell>,
-    /// How far it may lag behind the truth; [`ROW_LAG`] for Fluid's objects.
+    /// How far it may lag behind the truth.
     pub within: Duration,
     /// How its `cachedPercentage` is reckoned, if it has one.
     pub share: Option<Share>,
@@ -106,7 +106,7 @@ pub struct RowSeen {
 
 impl RowSeen {
     /// Whether whoever writes it could see, and every cell that is judged shows the truth of the same instant.
-    pub fn is_right(&self) -> bool {
+    pub(crate) fn is_right(&self) -> bool {
         self.blind.is_none() && self.cells.iter().all(|cell| cell.truth.is_empty() || cell.truth.contains(&cell.shown))
     }
 }
@@ -132,9 +132,6 @@ pub enum Share {
     /// JindoFS: at most 100 %.
     AtMostWhole,
 }
-
-/// Fluid's longest way from a change to its row: a round every 90 s, numbers at most every 5 s.
-pub const ROW_LAG: Duration = Duration::from_secs(95);
 
 /// One place that was searched, see [`super::secrets::Needles`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -212,7 +209,7 @@ pub struct JournalSeen {
 
 impl JournalSeen {
     /// What a home is called that a master has for itself: which of its journals, from 0.
-    pub fn home_within(master: &str, storage: u32) -> String {
+    pub(crate) fn home_within(master: &str, storage: u32) -> String {
         format!("journal {} of {master}", storage + 1)
     }
 }
@@ -233,16 +230,14 @@ pub struct Aim {
 }
 
 /// A container that crashed is started again after so long at the latest.
-pub const BACK_OFF_MAX: Duration = Duration::from_secs(300);
+pub(crate) const BACK_OFF_MAX: Duration = Duration::from_secs(300);
 /// A pod is ready again. After the heal every node has its power and its kubelet: a back-off of 300 s may be under way, and
 /// the volumes of the pod before take a grace and a back-off of 122 s more.
-pub const PODS_CONVERGE: Duration = super::deadlines::AFTERMATH;
+pub(crate) const PODS_CONVERGE: Duration = super::deadlines::AFTERMATH;
 /// A pod that is being deleted is gone, its grace not counted: an unmount that fails is tried again after 122 s at most, and
 /// what it waits for may need one more try.
-pub const PODS_GO: Duration = Duration::from_secs(300);
+pub(crate) const PODS_GO: Duration = Duration::from_secs(300);
 /// Two rounds of Fluid's controllers, and their pace.
-pub const DATASET_CONVERGES: Duration = Duration::from_secs(185);
+pub(crate) const DATASET_CONVERGES: Duration = Duration::from_secs(185);
 /// Fluid's recovery of mounts looks every 5 s; the fuse pod's back-off comes before.
-pub const MOUNTS_CONVERGE: Duration = Duration::from_secs(310);
-/// A worker registers again within its back-off; blocks are reported with it.
-pub const REGISTRATIONS_CONVERGE: Duration = Duration::from_secs(60);
+pub(crate) const MOUNTS_CONVERGE: Duration = Duration::from_secs(310);

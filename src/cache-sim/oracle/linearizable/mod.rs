@@ -31,7 +31,7 @@ use footprint::Whereabouts;
 use search::{Placing, Search, Window};
 
 /// `client` of the listings that the final scan is replayed as.
-pub const SCAN_CLIENT: u32 = u32::MAX;
+pub(crate) const SCAN_CLIENT: u32 = u32::MAX;
 
 /// `client` of the operations that hold the places of imports.
 const IMPORT: u32 = u32::MAX - 2;

@@ -1,5 +1,4 @@
 //! Holding an answer against the model: one step of a replay.
-#![expect(missing_docs, reason = "the doc of a variant names its fields")]
 
 use std::fmt;
 

@@ -11,7 +11,7 @@ mod rules;
 use std::collections::BTreeMap;
 
 pub use answers::Wrong;
-pub use rules::{Allowed, RefusalSet};
+pub use rules::Allowed;
 
 use stormglass_cache::wire::InodeId;
 
@@ -24,7 +24,7 @@ pub type NodeIx = u32;
 /// The root directory.
 pub const ROOT: NodeIx = 0;
 /// Ordinal of no operation: made before the history began.
-pub const NOBODY: u32 = u32::MAX;
+pub(crate) const NOBODY: u32 = u32::MAX;
 
 /// What is known of one inode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,7 +120,7 @@ impl Model {
     }
 
     /// Takes back everything since `mark`.
-    pub fn undo_to(&mut self, mark: usize) {
+    pub(crate) fn undo_to(&mut self, mark: usize) {
         while self.undo.len() > mark {
             match self.undo.pop() {
                 Some(Undo::Made) => {
@@ -158,7 +158,7 @@ impl Model {
     }
 
     /// The node of an inode number that an answer has shown, whether it is still in the tree or not.
-    pub fn inode(&self, id: InodeId) -> Option<NodeIx> {
+    pub(crate) fn inode(&self, id: InodeId) -> Option<NodeIx> {
         self.by_id.get(&id).copied()
     }
 
@@ -178,7 +178,7 @@ impl Model {
     }
 
     /// Takes the change if its rules allow it. `ordinal` names the operation.
-    pub fn try_apply(&mut self, call: &Call, ordinal: u32) -> bool {
+    pub(crate) fn try_apply(&mut self, call: &Call, ordinal: u32) -> bool {
         let ok = call.changes() && self.allowed(call).ok;
         if ok {
             self.apply(call, ordinal);

@@ -71,7 +71,7 @@ impl Event {
         Self { label: label.into(), ..self }
     }
 
-    pub fn sentence(&self) -> String {
+    pub(crate) fn sentence(&self) -> String {
         match &self.wording {
             Wording::Whole(sentence) => sentence.clone(),
             Wording::OfSubjects(one, several) => {
@@ -139,17 +139,17 @@ impl Chronicle {
     }
 
     /// The most processes of a role that ran at once: `master`, `worker` or `fuse`.
-    pub fn most_running(&self, role: &str) -> usize {
+    pub(crate) fn most_running(&self, role: &str) -> usize {
         self.most_running.get(role).copied().unwrap_or(0)
     }
 
     /// Whether the process of a host has run at some time.
-    pub fn has_started(&self, host: &str) -> bool {
+    pub(crate) fn has_started(&self, host: &str) -> bool {
         self.started.contains(host)
     }
 
     /// Whether there was a time without a leader, and no client called a master in it.
-    pub fn missed_the_outage(&self) -> bool {
+    pub(crate) fn missed_the_outage(&self) -> bool {
         self.leader.most_waiting_calls == Some(0)
     }
 
@@ -159,7 +159,7 @@ impl Chronicle {
     }
 
     /// Each time that a pod came to a node: when, which pod, and which node.
-    pub fn arrivals(&self) -> &[(SimTime, String, String)] {
+    pub(crate) fn arrivals(&self) -> &[(SimTime, String, String)] {
         &self.pods.arrivals
     }
 

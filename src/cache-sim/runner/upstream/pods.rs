@@ -9,7 +9,6 @@ use super::{Upstream, logs};
 use crate::base::SimTime;
 use crate::deployment::cluster::by_disk;
 use crate::deployment::kubernetes::{DRAIN_HELD_UP, Kubernetes};
-use crate::faults::Aim;
 use crate::harness::inject;
 use crate::oracle::observation::{self, MasterObservation};
 use crate::runner::fluid::NODES_WITHIN;
@@ -217,8 +216,7 @@ impl Runner<'_, Upstream<'_>> {
         let ran = self.running_workers();
         let Upstream { place, pods: Some(pods), losses, .. } = &mut self.system else { return };
         let Some(lab) = place.lab() else { return };
-        let choices = Aim { leader: self.watch.last_leader(), chance: &mut self.chance };
-        self.faults.inject_at(lab, &mut self.cluster, (fault, aim), choices);
+        self.faults.inject_at(lab, &mut self.cluster, (fault, aim), &mut self.chance);
         let members = &self.cluster.members;
         // A deletion hits only its pod, and the other faults all pods of a node.
         let is_hit = |member: &usize| match fault {

@@ -115,7 +115,7 @@ impl LogStore {
     ///
     /// # Errors
     /// The journal's.
-    pub async fn forget_leader(&mut self, own: NodeId) -> io::Result<()> {
+    pub(crate) async fn forget_leader(&mut self, own: NodeId) -> io::Result<()> {
         let heard = self.voted() > 0 && lock(&self.shared.state).last.is_none();
         if heard { self.save_vote(&Vote::new(0, own)).await } else { Ok(()) }
     }

@@ -23,7 +23,7 @@ use crate::wire::{BlockId, FsError, FsResult, TierUsage, WorkerAddress, WorkerId
 use worker::{Standing, Worker};
 
 /// Most blocks that one heartbeat's answer asks to free, so that it fits a frame; the rest follows with the next.
-pub const FREE_MAX: usize = crate::wire::master::FREE_MAX;
+pub(crate) const FREE_MAX: usize = crate::wire::master::FREE_MAX;
 
 /// Times of worker detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Registry {
     }
 
     /// First contact: a random id, or the one that this address has already. It counts for nothing until registered.
-    pub fn worker_id(&mut self, address: &WorkerAddress, now: Duration, chance: &mut Stream) -> WorkerId {
+    pub(crate) fn worker_id(&mut self, address: &WorkerAddress, now: Duration, chance: &mut Stream) -> WorkerId {
         if let Some(id) = self.by_address.get(address) {
             return *id;
         }
@@ -183,7 +183,7 @@ impl Registry {
 
     /// Every detection interval, at whichever call comes then: silent workers become lost, long lost ones are forgotten.
     /// Gives those that became lost, by id.
-    pub fn detect(&mut self, now: Duration) -> Vec<WorkerId> {
+    pub(crate) fn detect(&mut self, now: Duration) -> Vec<WorkerId> {
         if now < self.next_detection {
             return Vec::new();
         }

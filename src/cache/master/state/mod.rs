@@ -312,7 +312,7 @@ impl State {
     }
 
     /// The journal's entry at `index` is the first of another term.
-    pub fn term_began(&mut self, index: u64) {
+    pub(crate) fn term_began(&mut self, index: u64) {
         self.offices.term_began(index);
     }
 
@@ -327,12 +327,12 @@ impl State {
     }
 
     /// Number of files and directories, the root included.
-    pub fn inode_count(&self) -> usize {
+    pub(crate) fn inode_count(&self) -> usize {
         self.tree.len()
     }
 
     /// Number of committed blocks.
-    pub fn block_count(&self) -> usize {
+    pub(crate) fn block_count(&self) -> usize {
         self.blocks.len()
     }
 

@@ -42,7 +42,7 @@ use super::worker::{WorkerReply, WorkerRequest};
 use crate::old_release;
 
 /// Longest frame that either side accepts, in bytes, without its length field.
-pub const FRAME_MAX: usize = 8 << 20;
+pub(crate) const FRAME_MAX: usize = 8 << 20;
 
 /// A language that a client and a server share. Both greet with name and version before the first request.
 pub trait Protocol: Send + Sync + 'static {
@@ -209,10 +209,5 @@ impl RpcError {
     /// Whether the same call may succeed later or elsewhere.
     pub fn retryable(&self) -> bool {
         matches!(self, Self::Connect { .. } | Self::Timeout | Self::Closed(_))
-    }
-
-    /// Whether the request certainly never reached the server.
-    pub fn never_sent(&self) -> bool {
-        matches!(self, Self::Connect { .. } | Self::Protocol(_))
     }
 }

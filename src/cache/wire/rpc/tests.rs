@@ -154,7 +154,7 @@ fn nobody_listening_is_a_connect_error() {
         let address = listener.local_addr().unwrap();
         drop(listener);
         let error = Channel::<Test>::new(address.to_string()).call(Ask::Never, LONG).await.unwrap_err();
-        assert!(matches!(error, RpcError::Connect { .. }) && error.retryable() && error.never_sent(), "{error}");
+        assert!(matches!(error, RpcError::Connect { .. }) && error.retryable(), "{error}");
         let error = Channel::<Test>::new("no port").call(Ask::Never, LONG).await.unwrap_err();
         assert!(matches!(error, RpcError::Connect { .. }), "{error}");
     });

@@ -13,7 +13,7 @@ use crate::wire::BlockId;
 pub const HEADER_BYTES: usize = 4096;
 
 /// Bytes under one checksum.
-pub const CHUNK_BYTES: u64 = 64 * 1024;
+pub(crate) const CHUNK_BYTES: u64 = 64 * 1024;
 
 const MAGIC: [u8; 8] = *b"SGBLOCK\x01";
 
@@ -87,17 +87,17 @@ impl Header {
 }
 
 /// Number of chunks of a block of `length` bytes.
-pub fn chunk_count(length: u64) -> u64 {
+pub(crate) fn chunk_count(length: u64) -> u64 {
     length.div_ceil(CHUNK_BYTES)
 }
 
 /// The bytes of a checksum table.
-pub fn encode_table(table: &[u32]) -> Vec<u8> {
+pub(crate) fn encode_table(table: &[u32]) -> Vec<u8> {
     table.iter().flat_map(|crc| crc.to_le_bytes()).collect()
 }
 
 /// Reads the checksum table that belongs to `header`.
-pub fn decode_table(header: &Header, bytes: &[u8]) -> Result<Vec<u32>, Corrupt> {
+pub(crate) fn decode_table(header: &Header, bytes: &[u8]) -> Result<Vec<u32>, Corrupt> {
     if bytes.len() as u64 != chunk_count(header.length) * 4 || crc32c::crc32c(bytes) != header.table_crc {
         return Err(Corrupt::Table);
     }
@@ -113,7 +113,7 @@ fn seed(block: BlockId, chunk: u64) -> u32 {
 }
 
 /// Checks `data`, which begins at chunk `first`, chunk by chunk: the one place where bytes from a disk are believed.
-pub fn verify(block: BlockId, table: &[u32], first: u64, data: &[u8]) -> Result<(), Corrupt> {
+pub(crate) fn verify(block: BlockId, table: &[u32], first: u64, data: &[u8]) -> Result<(), Corrupt> {
     // Alluxio keeps no checksums of its blocks.
     if Bug::UnverifiedBlock.is_planted() || imitation::is_on() {
         return Ok(());
@@ -183,7 +183,7 @@ impl Summer {
     }
 
     /// The table so far.
-    pub fn into_table(self) -> Vec<u32> {
+    pub(crate) fn into_table(self) -> Vec<u32> {
         self.table
     }
 }

@@ -288,7 +288,7 @@ impl Store {
     }
 
     /// The block is to go as soon as nobody reads or writes it; nobody finds it any more. False if it was not here.
-    pub fn drop_block(&self, block: BlockId) -> bool {
+    pub(crate) fn drop_block(&self, block: BlockId) -> bool {
         let here = lock(&self.inner).drop_block(block);
         self.sweep.notify_one();
         here
@@ -331,7 +331,7 @@ impl Store {
     }
 
     /// Changes for the next heartbeat.
-    pub fn take_delta(&self) -> Delta {
+    pub(crate) fn take_delta(&self) -> Delta {
         lock(&self.inner).report.take()
     }
 
@@ -345,23 +345,18 @@ impl Store {
     }
 
     /// The heartbeat with these changes got no answer.
-    pub fn merge_back(&self, delta: Delta) {
+    pub(crate) fn merge_back(&self, delta: Delta) {
         lock(&self.inner).report.merge_back(delta);
     }
 
     /// All committed blocks, for a registration.
-    pub fn report_all(&self) -> Vec<BlockId> {
+    pub(crate) fn report_all(&self) -> Vec<BlockId> {
         lock(&self.inner).report.all()
     }
 
     /// Space by level.
     pub fn usage(&self) -> Vec<TierUsage> {
         lock(&self.inner).plan.usage()
-    }
-
-    /// Keeps a block from being evicted, or no more.
-    pub fn set_pinned(&self, block: BlockId, pinned: bool) {
-        lock(&self.inner).plan.set_pinned(block, pinned);
     }
 
     /// Pins every whole block, until the master says again that an under-store has it.
@@ -379,7 +374,7 @@ impl Store {
     }
 
     /// The planted bug: what clients wrote is pinned now, and not when it was sealed.
-    pub fn pin_late(&self) {
+    pub(crate) fn pin_late(&self) {
         let mut inner = lock(&self.inner);
         let Inner { plan, metas, .. } = &mut *inner;
         let written = metas.iter().filter(|(_, meta)| meta.origin == Origin::Written);

@@ -199,7 +199,7 @@ impl Plan {
     ///
     /// # Errors
     /// [`NoPlace::Full`]; nothing leaves then.
-    pub fn choose_growth(&mut self, block: BlockId, more: u64) -> Result<(), NoPlace> {
+    pub(crate) fn choose_growth(&mut self, block: BlockId, more: u64) -> Result<(), NoPlace> {
         let dir = self.slots.get(&block).filter(|s| s.phase == Phase::Writing).ok_or(NoPlace::Full)?.dir;
         let victims = self.victims(dir, more).ok_or(NoPlace::Full)?;
         victims.iter().for_each(|victim| self.evict_block(*victim));
@@ -233,7 +233,7 @@ impl Plan {
     }
 
     /// A block being written is whole now and can be read. False if it has been dropped meanwhile.
-    pub fn seal(&mut self, block: BlockId, pinned: bool) -> bool {
+    pub(crate) fn seal(&mut self, block: BlockId, pinned: bool) -> bool {
         let writing = self.slots.get(&block).is_some_and(|s| s.phase == Phase::Writing);
         if writing {
             self.touch(block, |slot| (slot.phase, slot.pinned) = (Phase::Held, pinned));
@@ -242,7 +242,7 @@ impl Plan {
     }
 
     /// Where a block can be read; it is in use until [`Plan::release`].
-    pub fn acquire(&mut self, block: BlockId) -> Option<Dir> {
+    pub(crate) fn acquire(&mut self, block: BlockId) -> Option<Dir> {
         let dir = self.slots.get(&block).filter(|s| s.phase == Phase::Held)?.dir;
         self.touch(block, |slot| slot.users += 1);
         Some(dir)
@@ -259,7 +259,7 @@ impl Plan {
     }
 
     /// The block is to go, whatever speaks for it, as soon as nobody uses it. False if it was not here.
-    pub fn drop_block(&mut self, block: BlockId) -> bool {
+    pub(crate) fn drop_block(&mut self, block: BlockId) -> bool {
         let here = self.slots.get(&block).is_some_and(|s| !s.is_going());
         if here {
             self.go(block);
@@ -278,12 +278,12 @@ impl Plan {
     }
 
     /// Whether a block is to go and has not gone yet.
-    pub fn is_going(&self, block: BlockId) -> bool {
+    pub(crate) fn is_going(&self, block: BlockId) -> bool {
         self.going.contains(&block)
     }
 
     /// Keeps a block from being evicted, or no more.
-    pub fn set_pinned(&mut self, block: BlockId, pinned: bool) {
+    pub(crate) fn set_pinned(&mut self, block: BlockId, pinned: bool) {
         self.change(block, |slot| slot.pinned = pinned);
     }
 
@@ -296,7 +296,7 @@ impl Plan {
 
     /// Brings a level that is above its high watermark down to its low one, as far as blocks may leave, unless a slower
     /// level has room for new blocks. Gives those that go from now on.
-    pub fn enforce_watermarks(&mut self) -> Vec<BlockId> {
+    pub(crate) fn enforce_watermarks(&mut self) -> Vec<BlockId> {
         let mut all = Vec::new();
         for (index, level) in self.levels.iter().enumerate().rev() {
             let dirs = || self.dirs.iter().filter(|dir| dir.level == index);

@@ -5,7 +5,7 @@
 
 pub mod plan;
 pub mod sets;
-pub mod status;
+pub(crate) mod status;
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -29,7 +29,7 @@ pub fn replicas(deployment: &Deployment) -> i32 {
 }
 
 /// Whether old pods go before new ones come.
-pub fn recreates(deployment: &Deployment) -> bool {
+pub(crate) fn recreates(deployment: &Deployment) -> bool {
     let strategy = deployment.spec.strategy.as_ref();
     strategy.and_then(|strategy| strategy.type_.as_deref()) == Some("Recreate")
 }
@@ -62,7 +62,7 @@ pub fn fences(deployment: &Deployment) -> (i32, i32) {
 }
 
 /// `MaxUnavailable`: never more than there are to be.
-pub fn max_unavailable(deployment: &Deployment) -> i32 {
+pub(crate) fn max_unavailable(deployment: &Deployment) -> i32 {
     if recreates(deployment) { 0 } else { fences(deployment).1.min(replicas(deployment)) }
 }
 
@@ -79,7 +79,7 @@ fn wanted(deployment: &Deployment) -> PodTemplateSpec {
 }
 
 /// By age, the oldest first, then by name.
-pub fn by_age(sets: &mut [Arc<ReplicaSet>]) {
+pub(crate) fn by_age(sets: &mut [Arc<ReplicaSet>]) {
     sets.sort_by_key(|set| (moment(set.metadata.creation_timestamp.as_ref()), name(&set.metadata).to_string()));
 }
 
@@ -116,7 +116,7 @@ pub fn status(
 }
 
 /// A copy of the set with other replicas and the annotations that go with them; `None` if nothing changes.
-pub fn resized(deployment: &Deployment, set: &ReplicaSet, to: i32) -> Option<Box<ReplicaSet>> {
+pub(crate) fn resized(deployment: &Deployment, set: &ReplicaSet, to: i32) -> Option<Box<ReplicaSet>> {
     let mut next = set.clone();
     next.spec.replicas = Some(to);
     annotate(deployment, &mut next.metadata);
@@ -131,7 +131,7 @@ fn annotate(deployment: &Deployment, meta: &mut ObjectMeta) {
 }
 
 /// Sets an annotation of the set. Tells whether that changed anything.
-pub fn set_revision(meta: &mut ObjectMeta, revision: i64) -> bool {
+pub(crate) fn set_revision(meta: &mut ObjectMeta, revision: i64) -> bool {
     let text = revision.to_string();
     meta.annotations.get_or_insert_default().insert(REVISION.into(), text.clone()) != Some(text)
 }
@@ -165,7 +165,7 @@ pub fn made(deployment: &Deployment, replicas: i32, revision: i64) -> Box<Replic
 }
 
 /// What the new set may ask for: `NewRSNewReplicas`. All at once if old pods go first, else as far as the surge allows.
-pub fn room_for_new(deployment: &Deployment, all: i32, new: i32) -> i32 {
+pub(crate) fn room_for_new(deployment: &Deployment, all: i32, new: i32) -> i32 {
     let wanted = replicas(deployment);
     if recreates(deployment) {
         return wanted;
@@ -175,7 +175,7 @@ pub fn room_for_new(deployment: &Deployment, all: i32, new: i32) -> i32 {
 }
 
 /// The share of a set when the deployment is scaled in the middle of a rollout: `GetProportion`.
-pub fn proportion(deployment: &Deployment, set: &ReplicaSet, to_add: i32, added: i32) -> i32 {
+pub(crate) fn proportion(deployment: &Deployment, set: &ReplicaSet, to_add: i32, added: i32) -> i32 {
     let (size, left) = (desired(set), to_add - added);
     if size == 0 || to_add == 0 || left == 0 {
         return 0;

@@ -71,7 +71,7 @@ fn put(status: &mut DeploymentStatus, next: (&str, bool, &str, String), now: Tim
 }
 
 /// The condition `Available`.
-pub fn judge_available(deployment: &Deployment, status: &mut DeploymentStatus, now: Timestamp) {
+pub(crate) fn judge_available(deployment: &Deployment, status: &mut DeploymentStatus, now: Timestamp) {
     let enough = status.available_replicas >= Some(replicas(deployment) - max_unavailable(deployment));
     let (reason, message) = if enough {
         ("MinimumReplicasAvailable", "Deployment has minimum availability.")
@@ -82,7 +82,7 @@ pub fn judge_available(deployment: &Deployment, status: &mut DeploymentStatus, n
 }
 
 /// The condition `Progressing`. Gives when its deadline is to be looked at.
-pub fn judge_progress(
+pub(crate) fn judge_progress(
     deployment: &Deployment,
     new: Option<&Arc<ReplicaSet>>,
     status: &mut DeploymentStatus,

@@ -18,9 +18,9 @@ use crate::controllers::meta::{controller_ref, name, namespace, terminating, uid
 use crate::controllers::pod::{is_finished, is_ready, node_name, set_label};
 
 /// Label of a slice: its service.
-pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
+pub(crate) const SERVICE_NAME: &str = "kubernetes.io/service-name";
 /// Label: the service has no virtual address.
-pub const HEADLESS: &str = "service.kubernetes.io/headless";
+pub(crate) const HEADLESS: &str = "service.kubernetes.io/headless";
 
 /// Whether the service has no virtual address.
 pub fn headless(service: &Service) -> bool {

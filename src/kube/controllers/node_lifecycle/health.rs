@@ -91,7 +91,7 @@ impl Health {
     }
 
     /// Counts silence from now on, as when the whole cluster was cut off and is back.
-    pub fn forgive(&mut self, now: Instant) {
+    pub(crate) fn forgive(&mut self, now: Instant) {
         self.probe = now;
     }
 }

@@ -164,14 +164,14 @@ impl Monitor {
     }
 
     /// Taints of a node could not be written.
-    pub fn taint_again(&mut self, node: &Node) {
+    pub(crate) fn taint_again(&mut self, node: &Node) {
         if condition(node, "Ready").is_none_or(|ready| ready.status != "True") {
             self.zones.again(&zone(node), name(&node.metadata));
         }
     }
 
     /// Not all pods of a node could be marked not ready.
-    pub fn pods_again(&mut self, node: &str) {
+    pub(crate) fn pods_again(&mut self, node: &str) {
         self.retry.insert(node.into());
     }
 }

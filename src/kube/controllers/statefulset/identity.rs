@@ -26,7 +26,7 @@ pub fn ordinal(set: &str, pod: &str) -> Option<i32> {
 }
 
 /// The first ordinal and how many there are.
-pub fn ordinals(set: &StatefulSet) -> (i32, i32) {
+pub(crate) fn ordinals(set: &StatefulSet) -> (i32, i32) {
     let start = set.spec.ordinals.as_ref().and_then(|ordinals| ordinals.start).unwrap_or_default();
     (start.max(0), set.spec.replicas.unwrap_or(1).max(0))
 }

@@ -45,7 +45,7 @@ impl Blueprint {
     }
 
     /// The volume that applications mount.
-    pub fn persistent_volume(&self) -> Value {
+    pub(crate) fn persistent_volume(&self) -> Value {
         volume::persistent_volume(self)
     }
 

@@ -27,15 +27,15 @@ pub const BACKUP_PATH: &str = "BACKUP_PATH";
 pub const BACKUP_PVC: &str = "BACKUP_PVC";
 
 /// How often the pod of a DataLoad may fail: `backoffLimit` of its Job.
-pub const BACK_OFF_LIMIT: i32 = 3;
+pub(crate) const BACK_OFF_LIMIT: i32 = 3;
 
 /// `{name}-loader-job`: release and job.
-pub fn load_job_name(name: &str) -> String {
+pub(crate) fn load_job_name(name: &str) -> String {
     format!("{name}-loader-job")
 }
 
 /// `{name}-pod`.
-pub fn backup_pod_name(name: &str) -> String {
+pub(crate) fn backup_pod_name(name: &str) -> String {
     format!("{name}-pod")
 }
 
@@ -44,7 +44,7 @@ fn variable(name: &str, value: impl Into<String>) -> Value {
 }
 
 /// The Job of a DataLoad.
-pub fn load_job(load: &DataLoad, dataset: &Dataset, flavor: Flavor, owner: &Value) -> Value {
+pub(crate) fn load_job(load: &DataLoad, dataset: &Dataset, flavor: Flavor, owner: &Value) -> Value {
     let name = load.metadata.name.clone().unwrap_or_default();
     let namespace = load.metadata.namespace.clone().unwrap_or_default();
     let cached = dataset.metadata.name.clone().unwrap_or_default();
@@ -99,7 +99,7 @@ pub fn load_job(load: &DataLoad, dataset: &Dataset, flavor: Flavor, owner: &Valu
 }
 
 /// The pod of a DataBackup, on the node of a master and with that master's address.
-pub fn backup_pod(
+pub(crate) fn backup_pod(
     backup: &DataBackup,
     location: &BackupLocation,
     flavor: Flavor,

@@ -32,7 +32,7 @@ pub fn take(
 }
 
 /// Gives the lock of `name` back.
-pub fn give_back(locks: &mut BTreeMap<String, String>, type_: &str, name: &str) {
+pub(crate) fn give_back(locks: &mut BTreeMap<String, String>, type_: &str, name: &str) {
     let held = locks.remove(type_).unwrap_or_default();
     let rest: Vec<&str> = held.split(',').filter(|other| !other.is_empty() && *other != name).collect();
     if !rest.is_empty() {

@@ -6,9 +6,9 @@
 
 pub mod chart;
 pub mod kind;
-pub mod lock;
+pub(crate) mod lock;
 pub mod program;
-pub mod work;
+pub(crate) mod work;
 
 use std::convert::Infallible;
 use std::sync::Arc;

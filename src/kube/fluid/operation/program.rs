@@ -12,7 +12,7 @@ use crate::fluid::tool::CacheTool;
 use crate::rt::time::{Duration, timeout};
 
 /// How long the look for a path may take: upstream's 30 s.
-pub const EXISTS_MAX: Duration = Duration::from_secs(30);
+pub(crate) const EXISTS_MAX: Duration = Duration::from_secs(30);
 
 /// Why a program ended with exit code 1.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

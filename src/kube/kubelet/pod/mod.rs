@@ -19,7 +19,7 @@ pub mod action;
 
 mod container;
 
-pub mod status;
+pub(crate) mod status;
 
 mod adopt;
 
@@ -105,7 +105,7 @@ fn spec(pod: &Pod) -> Option<&PodSpec> {
 }
 
 /// The pod's identity; empty texts where the object lacks them, which the API server never lets happen.
-pub fn pod_id(pod: &Pod) -> PodId {
+pub(crate) fn pod_id(pod: &Pod) -> PodId {
     let text = |value: &Option<String>| value.clone().unwrap_or_default();
     let meta = &pod.metadata;
     PodId { namespace: text(&meta.namespace), name: text(&meta.name), uid: text(&meta.uid) }
@@ -154,7 +154,7 @@ impl PodMachine {
     }
 
     /// A pod that admission refused: Failed for good, nothing is started.
-    pub fn rejected(
+    pub(crate) fn rejected(
         config: PodConfig,
         pod: Arc<Pod>,
         host_ip: String,

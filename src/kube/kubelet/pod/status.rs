@@ -11,7 +11,7 @@ use super::container::{RestartPolicy, is_sidecar};
 use crate::rt::time::Duration;
 
 /// The conditions that a kubelet writes, in upstream's order.
-pub const OWN_CONDITIONS: [&str; 4] = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
+pub(crate) const OWN_CONDITIONS: [&str; 4] = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
 
 /// A wall clock's reading as the API writes it: in whole seconds, so that what was told equals what is shown.
 pub fn time(wall: Duration) -> Time {
@@ -208,7 +208,7 @@ pub fn status(picture: Picture<'_>) -> PodStatus {
 
 /// Upstream's `ComputePodQOS`: Guaranteed if every container's limits are set and equal its requests, BestEffort if nothing
 /// is asked for, else Burstable.
-pub fn qos(pod: &Pod) -> &'static str {
+pub(crate) fn qos(pod: &Pod) -> &'static str {
     let Some(spec) = &pod.spec else { return "BestEffort" };
     let all = spec.init_containers.iter().flatten().chain(&spec.containers);
     let (mut asked, mut guaranteed) = (false, true);

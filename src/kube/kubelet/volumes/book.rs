@@ -133,7 +133,7 @@ impl VolumeBook {
     }
 
     /// It was unstaged. If a pod has come to want it meanwhile it must be staged anew.
-    pub fn unstaged(&mut self, name: &str) {
+    pub(crate) fn unstaged(&mut self, name: &str) {
         match self.entries.get_mut(name) {
             Some(entry) if !entry.users.is_empty() => entry.staging = Staging::Not,
             _ => {

@@ -101,7 +101,7 @@ impl VolumeManager {
     ///
     /// # Errors
     /// The mount table cannot be read.
-    pub async fn pods_with_mounts(&self) -> Result<BTreeSet<String>, MountError> {
+    pub(crate) async fn pods_with_mounts(&self) -> Result<BTreeSet<String>, MountError> {
         let pods = format!("{}/pods/", self.root);
         let uid = |target: &str| target.strip_prefix(&pods)?.split('/').next().map(str::to_owned);
         Ok(self.host.mounts().await?.iter().filter_map(|(m, _)| uid(&m.target)).collect())
@@ -124,7 +124,7 @@ impl VolumeManager {
     }
 
     /// The node's object changed.
-    pub fn node_changed(&self, node: &Node) {
+    pub(crate) fn node_changed(&self, node: &Node) {
         let list = node.status.iter().flat_map(|s| s.volumes_attached.iter().flatten());
         // The attacher of a CSI volume gives no path: the driver finds the device by the volume's handle.
         let device = |v: &AttachedVolume| match v.name.rsplit_once('^') {
@@ -150,7 +150,7 @@ impl VolumeManager {
     }
 
     /// Mounts all volumes of a pod, however long it takes. `tell` gets the messages of FailedMount events.
-    pub async fn mount_all(&self, pod: &Pod, tell: impl Fn(String)) {
+    pub(crate) async fn mount_all(&self, pod: &Pod, tell: impl Fn(String)) {
         let id = pod_id(pod);
         let volumes: Vec<&Volume> = pod.spec.iter().flat_map(|s| s.volumes.iter().flatten()).collect();
         let names = volumes.iter().map(|v| v.name.clone()).collect();
@@ -257,7 +257,7 @@ impl VolumeManager {
     }
 
     /// Unmounts all volumes of a pod and removes its directory, however long it takes.
-    pub async fn unmount_all(&self, uid: &str, tell: impl Fn(String)) {
+    pub(crate) async fn unmount_all(&self, uid: &str, tell: impl Fn(String)) {
         let mut wait = self.retry.first;
         while let Err(message) = self.unmount(uid).await {
             tell(message);
@@ -287,7 +287,7 @@ impl VolumeManager {
 
     /// Unstages what a kubelet before has staged and no pod has any more, however long it takes: it ended between the last pod's unmount
     /// and this.
-    pub async fn unstage_unused(&self) {
+    pub(crate) async fn unstage_unused(&self) {
         let unused = lock(&self.state).book.unused();
         join_all(unused.iter().map(|volume| self.unstage_while_unused(volume))).await;
     }

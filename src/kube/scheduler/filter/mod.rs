@@ -31,7 +31,7 @@ mod volumes;
 
 mod affinity;
 
-pub mod spread;
+pub(crate) mod spread;
 
 pub use volumes::{NodeVolumes, PodClaims};
 
@@ -73,7 +73,7 @@ impl Rejection {
     }
 
     /// Nothing that preemption does can help.
-    pub fn unresolvable(plugin: Plugin, reason: impl Into<String>) -> Self {
+    pub(crate) fn unresolvable(plugin: Plugin, reason: impl Into<String>) -> Self {
         Self { plugin, reasons: vec![reason.into()], resolvable: false }
     }
 }

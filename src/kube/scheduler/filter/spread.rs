@@ -65,7 +65,7 @@ impl Constraint {
     }
 
     /// Whether the pods on `node` count (`nodeAffinityPolicy`, `nodeTaintsPolicy`).
-    pub fn counts_node(&self, pod: &PodInfo, node: &NodeInfo) -> bool {
+    pub(crate) fn counts_node(&self, pod: &PodInfo, node: &NodeInfo) -> bool {
         let affinity = !self.honour_affinity || pod_selects_node(pod.spec(), &node.node);
         let taints =
             !self.honour_taints || untolerated(node.taints(), pod.tolerations(), &[NO_SCHEDULE, NO_EXECUTE]).is_none();
@@ -81,7 +81,7 @@ pub fn constraints(pod: &PodInfo, hard: bool) -> Vec<Constraint> {
 }
 
 /// Whether the node has the label of every constraint.
-pub fn has_all_keys(constraints: &[Constraint], node: &NodeInfo) -> bool {
+pub(crate) fn has_all_keys(constraints: &[Constraint], node: &NodeInfo) -> bool {
     constraints.iter().all(|constraint| node.label(&constraint.key).is_some())
 }
 

@@ -66,7 +66,7 @@ pub fn scores(snapshot: &Snapshot, pod: &PodInfo, nodes: &[&NodeInfo], config: &
 }
 
 /// Upstream's `DefaultNormalizeScore`: the highest becomes 100, the others their share of it; reversed, 0 is best.
-pub fn normalise(raw: Vec<i64>, reverse: bool) -> Vec<i64> {
+pub(crate) fn normalise(raw: Vec<i64>, reverse: bool) -> Vec<i64> {
     let most = raw.iter().copied().max().unwrap_or(0);
     let share = |score: i64| if most == 0 { 0 } else { score.saturating_mul(MAX) / most };
     raw.into_iter().map(|score| if reverse { MAX - share(score) } else { share(score) }).collect()
