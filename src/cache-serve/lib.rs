@@ -14,7 +14,7 @@
 //! | `up`, `supervisor`, `child` | a whole cluster on one machine |
 //! | `journals`, `known_stores` | what `up` checks before it starts a member |
 //!
-//! Nothing here is simulated, so nothing here decides about data: that is the stack's.
+//! Nothing here is simulated, so nothing here decides about data: that is the cache's.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "this package is the real side of the cache")]
 #![cfg_attr(
     not(target_os = "linux"),

@@ -1,4 +1,4 @@
-//! The under-stores of a real process: the stack's, and directories of this machine.
+//! The under-stores of a real process: the cache's, and directories of this machine.
 
 use std::collections::BTreeSet;
 use std::path::Path;

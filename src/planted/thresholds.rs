@@ -1,4 +1,4 @@
-//! Size thresholds of the stack that a run can lower, so that small workloads reach the code behind them.
+//! Size thresholds of the cache that a run can lower, so that small workloads reach the code behind them.
 //!
 //! A threshold changes how work is split or buffered, never its result. Limits that refuse a request are not thresholds.
 
@@ -6,7 +6,7 @@ use std::cell::Cell;
 
 macro_rules! registry {
     ($($(#[$doc:meta])* $variant:ident = $name:literal, $low:expr;)+) => {
-        /// A size at which the stack splits, batches or evicts.
+        /// A size at which the cache splits, batches or evicts.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Threshold {

@@ -1,7 +1,7 @@
 //! The faults of a scenario's run. The harness's [`Injector`] keeps them, and its registry has the kinds that any system can suffer.
 //! Here are the cache's targets, and the kinds that need its blocks, its under-stores or its Kubernetes.
 //!
-//! Faults act on hosts, links, disks and clocks; never on the memory of the stack.
+//! Faults act on hosts, links, disks and clocks; never on the memory of the cache.
 
 mod images;
 mod kubernetes;

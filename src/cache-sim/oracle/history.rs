@@ -93,7 +93,7 @@ pub enum Outcome {
         returned: SimTime,
         /// The last error it saw.
         error: String,
-        /// Whether that error is one that the stack documents, rather than a broken connection nobody translated.
+        /// Whether that error is one that the cache documents, rather than a broken connection nobody translated.
         documented: bool,
     },
 }

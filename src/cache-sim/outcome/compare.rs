@@ -1,7 +1,7 @@
 //! One seed on several engines: do they reach the same verdict?
 //!
 //! Traces are not compared: each engine orders and delays in its own way, so operations differ in number and the final trees
-//! in what was acknowledged. Verdicts and promises must agree, because they are about the stack. A run that an engine had
+//! in what was acknowledged. Verdicts and promises must agree, because they are about the cache. A run that an engine had
 //! to skip a fault of has no say.
 
 use std::collections::BTreeMap;

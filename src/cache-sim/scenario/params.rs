@@ -1,4 +1,4 @@
-//! The knobs of the stack and of the world, each with its upstream default.
+//! The knobs of the cache and of the world, each with its upstream default.
 //!
 //! Defaults are those of Alluxio 2.x (which GooseFS derives from) as Fluid runs it; each field says where it differs.
 

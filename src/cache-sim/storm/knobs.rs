@@ -1,4 +1,4 @@
-//! Knobs of the stack and the world, within what is legal: above all those that make rare things common.
+//! Knobs of the cache and the world, within what is legal: above all those that make rare things common.
 //!
 //! What the file sets stays as it is. Most knobs are turned in one of two storms, each by itself.
 

@@ -1,4 +1,4 @@
-//! What each member runs: the stack's own programs, configured from the manifests and the scenario's parameters.
+//! What each member runs: the cache's own programs, configured from the manifests and the scenario's parameters.
 //!
 //! Ports are those of Fluid's GooseFS range (26000-32000): the first one allocated is the masters' rpc port, as in the
 //! GooseFS document; the others follow in order.

@@ -1,7 +1,7 @@
 //! What Fluid's controllers learn of the cache: its own commands, run in the pod of a master.
 //!
 //! As upstream, everything is asked in the pod that the controller names, always that of master 0: if it is not there,
-//! nobody answers although the quorum may be well. The commands are the stack's own client, run on that pod's node.
+//! nobody answers although the quorum may be well. The commands are the cache's own client, run on that pod's node.
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -1,4 +1,4 @@
-//! The cache's command line in the pod of an operation, on the stack's own client.
+//! The cache's command line in the pod of an operation, on the cache's own client.
 //!
 //! Differs: `setReplication` has nothing to set, for no job takes copies above a bound away.
 

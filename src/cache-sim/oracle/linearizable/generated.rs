@@ -16,7 +16,7 @@ use crate::oracle::model::Model;
 use crate::oracle::testing::at;
 use crate::oracle::violation::Violation;
 
-/// A naive file system that answers as the stack would, with inode numbers and versions.
+/// A naive file system that answers as the cache would, with inode numbers and versions.
 struct Server {
     model: Model,
     paths: BTreeMap<String, Seen>,

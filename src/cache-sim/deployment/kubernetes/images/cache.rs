@@ -1,6 +1,6 @@
 //! The cache's own images: what `alluxio/alluxio`, `goosefs/goosefs` and `jindofs/smartdata` run, told by their arguments.
 //!
-//! The stack is one; a flavor is a dialect of its configuration. A container reads what its chart gave it, environment or
+//! The cache is one; a flavor is a dialect of its configuration. A container reads what its chart gave it, environment or
 //! file, and starts the same masters, workers and fuses that run for real. Everything that no chart sets comes from the
 //! scenario's parameters, which stand for the defaults of the image.
 
