@@ -7,7 +7,8 @@ use crate::oracle::Violation;
 use crate::outcome::{Outcome, Stuck, Table};
 
 /// Fields of a violation that tell one cause from another, beside its name.
-const TELLING: [&str; 9] = ["column", "what", "object", "goal", "rule", "counted", "member", "worker", "message"];
+const TELLING: [&str; 10] =
+    ["column", "field", "what", "object", "goal", "rule", "counted", "member", "worker", "message"];
 
 /// How the counters of known bugs begin.
 pub const KNOWN: &str = "known.";
@@ -103,6 +104,7 @@ pub(crate) fn of(violation: &Violation) -> String {
         return format!("crashed-at-{}", dashed(place));
     }
     let telling = TELLING.iter().filter_map(|field| fields.get(field).and_then(Value::as_str)).map(role);
+    let telling = telling.chain(uncaused_event(violation));
     let name = violation.name().chars().fold(String::new(), |mut name, letter| {
         if letter.is_ascii_uppercase() && !name.is_empty() {
             name.push('-');
@@ -113,6 +115,18 @@ pub(crate) fn of(violation: &Violation) -> String {
     let parts: Vec<String> =
         std::iter::once(name).chain(telling).chain(detail(violation)).filter(|part| !part.is_empty()).collect();
     parts.join("-")
+}
+
+/// The words of an event that nothing explains, as lists of known bugs have them.
+fn uncaused_event(violation: &Violation) -> Option<String> {
+    match violation {
+        Violation::UnexplainedExit { event, at }
+        | Violation::UnexplainedPodRemoval { event, at }
+        | Violation::UnexplainedVoterRemoval { event, at } => {
+            Some(role(&format!("{event} without a cause at {at:.3} s: no fault or command explains it")))
+        }
+        _ => None,
+    }
 }
 
 /// Which check of an oracle failed, where one violation stands for several.
@@ -185,6 +199,28 @@ mod tests {
             crashed("99.1 b-worker-1 main: index out of bounds")
         );
         assert_ne!(crashed("index out of bounds"), crashed("no entry found"));
+    }
+
+    #[test]
+    fn events_and_fields_are_in_the_signatures_that_users_have_stored() {
+        let at = SimTime::from_secs(12);
+        let invalid = |field: &str| Violation::InvalidApiObject {
+            object: "pod".into(),
+            field: field.into(),
+            shown: String::new(),
+            why: String::new(),
+            at,
+        };
+
+        assert_eq!(
+            of(&Violation::UnexplainedExit { event: "hbase-worker-0 exited".into(), at }),
+            "unexplained-exit-worker-exited-without-a-cause-at-worker"
+        );
+        assert_eq!(
+            of(&Violation::UnexplainedVoterRemoval { event: "hbase-master-0 was removed from the quorum".into(), at }),
+            "unexplained-voter-removal-master-was-removed-from-the-quorum"
+        );
+        assert_ne!(of(&invalid("spec.nodeName")), of(&invalid("status.phase")));
     }
 
     #[test]
