@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Runner, System};
 use crate::oracle::Goal;
+use crate::scenario::shared_steps::rolled_set;
 use crate::scenario::step::Run;
 
 /// The annotation that `kubectl rollout restart` adds to the template of a set.
@@ -20,7 +21,7 @@ pub(super) struct IdleUpdate {
 impl<S: System> Runner<'_, S> {
     /// Call it before each command.
     pub(super) fn note_rolling_update(&mut self, run: &Run) {
-        let Some((set, kubernetes)) = run.rolled_set.as_deref().zip(self.cluster.kubernetes.as_ref()) else { return };
+        let Some((set, kubernetes)) = rolled_set(run).zip(self.cluster.kubernetes.as_ref()) else { return };
 
         let old_pods = kubernetes.objects("pods").iter().map(|pod| pod.uid().to_owned()).collect();
         self.idle_updates.push(IdleUpdate { set: set.into(), old_pods });

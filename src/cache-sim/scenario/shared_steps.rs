@@ -20,6 +20,14 @@ use super::value::Span;
 use crate::erased;
 use crate::steps::{Act, Detail, DiskCall, InCache, StepKind, Words};
 
+/// Begins the name of the command that a `rolling_update` becomes. Failure folders store the step in that form.
+const ROLLING_UPDATE: &str = "rolling_update ";
+
+/// The set whose pods a command must replace, if the command stands for a `rolling_update`.
+pub(crate) fn rolled_set(run: &Run) -> Option<&str> {
+    run.name.as_deref()?.strip_prefix(ROLLING_UPDATE)
+}
+
 /// The keys that are read here, each with its description.
 pub(super) fn respelled() -> impl Iterator<Item = (&'static str, &'static str)> {
     StepKind::all().iter().filter_map(|kind| match kind.properties.in_cache {
@@ -60,9 +68,7 @@ pub(super) fn respell(key: &str, keys: Value) -> Result<Step, String> {
         }
         _ => {
             let command = format!("kubectl rollout restart {}", target.replacen('.', " -n ", 1));
-            let run = Run::new(command.parse()?);
-            let name = format!("rolling_update {target}");
-            return Ok(Step::Run(Run { name: Some(name), rolled_set: Some(target.clone()), ..run }));
+            json!({"run": {"command": command, "name": format!("{ROLLING_UPDATE}{target}")}})
         }
     };
     erased::from_value(&own).map_err(|error| error.to_string())

@@ -175,15 +175,12 @@ pub struct Run {
     /// Name of its output in the outcome. Default: the command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The set whose pods the command must replace, if it stands for a `rolling_update`.
-    #[serde(skip)]
-    pub rolled_set: Option<String>,
 }
 
 impl Run {
     /// That command with nothing else said.
     pub const fn new(command: CommandLine) -> Self {
-        Self { command, on: None, name: None, rolled_set: None }
+        Self { command, on: None, name: None }
     }
 }
 
@@ -296,7 +293,6 @@ impl Serialize for Step {
         match self {
             Self::Wait(span) => map.serialize_entry("wait", span)?,
             Self::Moment(moment) => map.serialize_entry("moment", moment)?,
-            Self::Run(Run { rolled_set: Some(set), .. }) => map.serialize_entry("rolling_update", set)?,
             Self::Run(run) => map.serialize_entry("run", run)?,
             Self::Expect(expect) => map.serialize_entry("expect", expect)?,
             Self::Fault(_) => unreachable!("returned above"),
