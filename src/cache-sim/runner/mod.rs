@@ -274,8 +274,8 @@ impl<'a, S: System> Runner<'a, S> {
     }
 
     /// Notes a step that this system cannot carry out.
-    fn skip(&self, what: String, why: &str) {
-        self.faults.injector.skip(Cause::other(what), self.now(), why.into());
+    fn skip(&self, step: Cause, why: &str) {
+        self.faults.injector.skip(step, self.now(), why.into());
     }
 
     fn note_fault(&mut self, fault: &Cause, hosts: &[String], news: FaultNews) {

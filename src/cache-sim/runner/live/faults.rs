@@ -178,10 +178,10 @@ impl<'r> Runner<'_, Live<'r>> {
     pub(super) fn inject(&mut self, fault: &Fault) {
         let aim = self.faults.aim(&self.cluster, fault, self.watch.last_leader(), &mut self.chance);
         if let Some(why) = refusal(&mut self.site(), fault, &aim) {
-            return self.skip(fault.to_string(), why);
+            return self.skip(fault.into(), why);
         }
         if matches!(fault, Fault::Restart(restart) if restart.new_address) {
-            self.skip(fault.to_string(), "a process keeps its address");
+            self.skip(fault.into(), "a process keeps its address");
         }
         faults::inject(&mut self.site(), fault, &aim, |site, _| {
             aim.members.iter().for_each(|&member| site.start(member, site.generation(member)));

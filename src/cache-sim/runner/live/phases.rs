@@ -11,6 +11,7 @@ use super::Live;
 use super::processes::Processes;
 use crate::base::{Seed, SimTime};
 use crate::deployment::cluster::Store;
+use crate::harness::inject::ledger::Cause;
 use crate::oracle::evidence::Evidence;
 use crate::oracle::history::SCANNER;
 use crate::oracle::{Goal, RunRecord, Setup};
@@ -138,7 +139,7 @@ impl<'a, 'r> Runner<'a, Live<'r>> {
 
         self.scan();
         if !self.scenario.spec.workload.final_checks.is_empty() {
-            self.skip("final_checks".into(), "live runs leave them out");
+            self.skip(Cause::other("final_checks"), "live runs leave them out");
         }
         Ok(())
     }

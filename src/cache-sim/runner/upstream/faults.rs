@@ -307,7 +307,7 @@ impl<'p> Runner<'_, Upstream<'p>> {
                 return self.outcome.notes.push(format!("the storm's `{fault}` is left out: {why}"));
             }
             self.system.trace("fault", format!("{fault} skipped: {why}"));
-            return self.skip(fault.to_string(), why);
+            return self.skip(fault.into(), why);
         }
 
         // No disk is replaced under a process, so the masters on the volumes end first. The kubelet restarts them.

@@ -15,6 +15,7 @@ use super::workload::Clients;
 use super::{OnPods, Place, Upstream, config, logs, stores};
 use crate::base::{Seed, SimTime, lock};
 use crate::deployment::cluster::{Cluster, Member, Programs};
+use crate::harness::inject::ledger::Cause;
 use crate::oracle::deadlines::REST;
 use crate::oracle::{Call, Operation};
 use crate::outcome::progress::{Load, Progress};
@@ -303,7 +304,7 @@ impl<'a, 'p> Runner<'a, Upstream<'p>> {
         self.advance(self.now() + self.scenario.spec.parameters.master.safe_mode.0)?;
 
         if !self.scenario.spec.workload.final_checks.is_empty() {
-            self.skip("final_checks".into(), "they do not run on real Alluxio");
+            self.skip(Cause::other("final_checks"), "they do not run on real Alluxio");
         }
         self.check_data_path()?;
         self.await_releases()?;
