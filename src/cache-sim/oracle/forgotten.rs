@@ -111,10 +111,12 @@ impl Inventory {
         let Some(log) = self.log(run).filter(|_| !entry.is_dir) else { return Vec::new() };
         let content = self.content(log, entry);
 
-        let keeps_it = |change: &&StoreChange| match (conflict_of(&change.path), content) {
-            (None, _) => false,
-            (Some(_), Some(_)) => change.object == content,
-            (Some(original), None) => names.contains(original),
+        // A copy moves with its directory, and keeps the last part of its name.
+        let has_file_name = |original: &str| names.iter().any(|name| file_name(name) == file_name(original));
+        let keeps_it = |change: &&StoreChange| match conflict_of(&change.path) {
+            Some(original) if content.is_some() => change.object == content && has_file_name(original),
+            Some(original) => names.contains(original),
+            None => false,
         };
         log.changes.iter().filter(|change| change.at >= self.at).filter(keeps_it).map(|change| &change.path).collect()
     }
@@ -164,6 +166,10 @@ impl Inventory {
         was_there
             || log.changes.iter().any(|change| change.path == name && span.contains(&change.at) && puts_it(change))
     }
+}
+
+fn file_name(path: &str) -> Option<&str> {
+    path.rsplit('/').next()
 }
 
 fn last_change<'a>(log: &'a StoreLog, path: &str, until: SimTime) -> Option<&'a StoreChange> {

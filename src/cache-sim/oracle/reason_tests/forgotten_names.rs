@@ -156,6 +156,7 @@ fn a_forgotten_file_is_in_the_way_as_a_conflict_copy_too() {
     assert!(!is_excused_after(&[(7_000, COPY, Some(1)), (9_000, COPY, None)]), "the copy is gone");
     assert!(!is_excused_after(&[(7_000, COPY, Some(2))]), "the copy keeps a file that the masters knew");
     assert!(!is_excused_after(&[(7_000, "/e/h.conflict-d4ef4442", Some(1))]), "the copy is elsewhere");
+    assert!(!is_excused_after(&[(7_000, "/e/g/i.conflict-d4ef4442", Some(1))]), "the copy is of another file");
 }
 
 #[test]
