@@ -75,8 +75,6 @@ pub struct RunRecord {
     pub trace_difference: Option<String>,
 }
 
-impl RunRecord {}
-
 /// The namespace before the history begins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setup {

@@ -32,7 +32,7 @@ parameters:
 steps:
   - wait: 20s
 ";
-    load::parse("scenarios/applications.yaml", text.into(), &read).unwrap_or_else(|error| panic!("{error}"))
+    load::parse("../../scenarios/applications.yaml", text.into(), &read).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[expect(clippy::disallowed_methods, reason = "manifests are read before the run")]

@@ -39,6 +39,6 @@ mod tests {
     fn a_panic_is_reported_with_its_place() {
         super::listen();
         let (line, _) = (line!(), std::panic::catch_unwind(|| panic!("on purpose")));
-        assert_eq!(super::located("on purpose"), format!("on purpose, panicked at cache/runner/panics.rs:{line}"));
+        assert_eq!(super::located("on purpose"), format!("on purpose, panicked at cache-sim/runner/panics.rs:{line}"));
     }
 }

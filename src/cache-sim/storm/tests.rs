@@ -24,7 +24,8 @@ fn storm(name: &str, text: &str) -> Scenario {
         }
         _ => Ok(include_bytes!("../../../scenarios/manifests/goosefs/runtime-with-two-tiers.yaml").to_vec()),
     };
-    load::parse(&format!("scenarios/storms/{name}.yaml"), text.into(), &read).unwrap_or_else(|error| panic!("{error}"))
+    load::parse(&format!("../../scenarios/storms/{name}.yaml"), text.into(), &read)
+        .unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn both() -> [Scenario; 2] {

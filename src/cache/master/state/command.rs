@@ -273,8 +273,6 @@ impl From<Outcome> for MasterAnswer {
     }
 }
 
-impl Reply {}
-
 /// One line for the log.
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
