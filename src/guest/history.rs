@@ -25,7 +25,7 @@ thread_local! {
 /// Guests record their calls in it, and the test [checks](History::check) it. If a guest is killed before it has recorded an answer, the
 /// outcome of that call is unknown: it may have taken effect, or not.
 ///
-/// Calls and answers are copied as JSON. An answer that JSON would change, such as `Some(())`, fails the test.
+/// Calls and answers are copied as JSON. A value that JSON would change, such as `Some(())`, fails the test.
 ///
 /// ```no_run
 /// use stormglass_guest::lab::history::{History, Register, Value};
@@ -50,28 +50,33 @@ thread_local! {
 /// ```
 pub fn history<C, A>(name: &str) -> History<C, A>
 where
-    C: Serialize + DeserializeOwned,
+    C: Serialize + DeserializeOwned + PartialEq,
     A: Serialize + DeserializeOwned + PartialEq,
 {
     History::remote(Remote { name: name.to_owned(), call: record_call, returned: record_answer, fetch })
 }
 
-fn record_call<C: Serialize>(name: &str, client: u64, call: C) -> usize {
-    let json = encode(&call);
+fn record_call<C: Serialize + DeserializeOwned + PartialEq>(name: &str, client: u64, call: C) -> usize {
+    let json = encode_whole(name, "a call", &call);
     let mut index = 0;
     with_notes(name, |notes| index = notes.call(client, json.clone()));
     index
 }
 
 fn record_answer<A: Serialize + DeserializeOwned + PartialEq>(name: &str, index: usize, answer: A) {
-    let json = encode(&answer);
-
-    // The check would blame the service for an answer that it never gave.
-    if decode::<A>(&json) != answer {
-        let text = String::from_utf8_lossy(&json);
-        mistake(&format!("an answer in the history `{name}` changes when it is copied as the JSON `{text}`"));
-    }
+    let json = encode_whole(name, "an answer", &answer);
     with_notes(name, |notes| notes.returned(index, json.clone()));
+}
+
+/// Fails the test if JSON changes the value, because the check would then judge an operation that never happened.
+fn encode_whole<T: Serialize + DeserializeOwned + PartialEq>(name: &str, what: &str, value: &T) -> Json {
+    let json = encode(value);
+
+    if decode::<T>(&json) != *value {
+        let text = String::from_utf8_lossy(&json);
+        mistake(&format!("{what} in the history `{name}` changes when it is copied as the JSON `{text}`"));
+    }
+    json
 }
 
 fn fetch<C: DeserializeOwned, A: DeserializeOwned>(name: &str) -> Notes<C, A> {
