@@ -100,6 +100,7 @@ fn order(best: &mut Value, attempt: Try<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::harness::search::shrink::length;
 
     /// Shrinks with a rule in place of runs; gives the smallest and how many were tried.
     fn by(rule: impl Fn(&Value) -> bool, scenario: Value) -> (Value, usize) {
