@@ -175,6 +175,13 @@ fn an_answer_that_json_would_change_is_refused() {
 }
 
 #[test]
+fn a_call_that_json_would_change_is_refused() {
+    fails_with(&["a call in the history `unit` changes when it is copied"], |sim| {
+        guest::call(sim, |()| guest::history("unit").call(1, Value::Write(Some(()))).returned(0), ());
+    });
+}
+
+#[test]
 fn a_history_of_other_types_is_refused() {
     fails_with(&["a guest's value is no `bool`"], |sim| {
         guest::call(sim, |()| register().call(1, Value::Read).returned(0), ());
