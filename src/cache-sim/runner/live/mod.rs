@@ -25,6 +25,7 @@ use stormglass_cache_serve::process::Runtime;
 use self::processes::{POLL, Processes};
 use super::{End, Runner, System};
 use crate::base::{Seed, SimTime};
+use crate::harness::inject::ledger::Cause;
 use crate::outcome::Outcome;
 use crate::outcome::progress::Progress;
 use crate::rt::task::Scope;
@@ -79,7 +80,7 @@ impl System for Live<'_> {
     }
 
     fn await_moment(runner: &mut Runner<'_, Self>, moment: &Moment) -> Result<(), End> {
-        runner.skip(Step::Moment(moment.clone()).to_string(), "a live run has no trace to wait for");
+        runner.skip(Cause::other(Step::Moment(moment.clone())), "a live run has no trace to wait for");
         Ok(())
     }
 

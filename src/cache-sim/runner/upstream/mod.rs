@@ -77,6 +77,7 @@ use crate::base::{HostId, SimTime};
 use crate::deployment::cluster::{Cluster, Member};
 use crate::deployment::kubernetes::RELEASE_BEGINS;
 use crate::harness::inject::Way;
+use crate::harness::inject::ledger::Cause;
 use crate::rt::backend::BoxFuture;
 use crate::scenario::{Fault, Moment, PlannedHost, Role, Run, Scenario, Step};
 use crate::storm;
@@ -255,7 +256,7 @@ impl System for Upstream<'_> {
 
         if !runner.await_close(moment)? {
             let why = "real Alluxio does not show this event, so its fault came without it";
-            runner.skip(Step::Moment(moment.clone()).to_string(), why);
+            runner.skip(Cause::other(Step::Moment(moment.clone())), why);
         }
         if let Some(fault) = &moment.then {
             runner.strike_or_wait(fault);
@@ -276,7 +277,7 @@ impl System for Upstream<'_> {
         if runner.system.is_prompted {
             return Err(End::Stuck(why.into()));
         }
-        runner.skip(Step::Run(run.clone()).to_string(), why);
+        runner.skip(Cause::other(Step::Run(run.clone())), why);
         Ok(())
     }
 
