@@ -49,12 +49,6 @@ impl Nodes {
         Self { nodes: BTreeMap::from([(NodeId::ROOT, root)]), next: 2, capacity: capacity.max(1) }
     }
 
-    /// Number of nodes, the root included.
-    #[cfg(test)]
-    pub fn len(&self) -> usize {
-        self.nodes.len()
-    }
-
     /// The path of a node; `ESTALE` if the id is not known (any more).
     pub fn path(&self, node: NodeId) -> Result<String, Errno> {
         let mut names = Vec::new();
