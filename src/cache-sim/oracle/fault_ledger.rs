@@ -271,11 +271,11 @@ mod tests {
             ledger.thaws_after_disk_fault("m", HostId(1), at(exits))
         };
 
-        assert!(is_deferred("disk_full m", 1, 10_000, 30_020));
-        assert!(!is_deferred("disk_stall m", 1, 10_000, 30_020));
-        assert!(!is_deferred("disk_full m", 2, 10_000, 30_020));
-        assert!(!is_deferred("disk_full m", 1, 5_000, 30_020));
-        assert!(!is_deferred("disk_full m", 1, 10_000, 35_000));
+        assert!(is_deferred("disk_full", 1, 10_000, 30_020));
+        assert!(!is_deferred("disk_stall", 1, 10_000, 30_020));
+        assert!(!is_deferred("disk_full", 2, 10_000, 30_020));
+        assert!(!is_deferred("disk_full", 1, 5_000, 30_020));
+        assert!(!is_deferred("disk_full", 1, 10_000, 35_000));
     }
 
     #[test]

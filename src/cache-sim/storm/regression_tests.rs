@@ -10,11 +10,14 @@ use crate::base::Seed;
 use crate::harness::variation::{Branch, Trigger};
 use crate::scenario::{Fault, Scenario, Span, Step, load};
 
+/// Cargo runs these tests in the folder of their package.
+const ROOT: &str = "../../";
+
 fn drawable() -> Vec<Scenario> {
     let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
 
     let mut scenarios = Vec::new();
-    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios/regress")).unwrap() {
+    for entry in std::fs::read_dir(format!("{ROOT}scenarios/regress")).unwrap() {
         let path = entry.unwrap().path().to_string_lossy().into_owned();
         if path.ends_with(".yaml") {
             scenarios.push(load(&path, &read).unwrap_or_else(|error| panic!("{error}")));
@@ -68,13 +71,13 @@ fn an_api_server_that_stays_down_is_stopped_after_the_last_command() {
 
 #[test]
 fn the_nightly_stage_runs_each_on_sixteen_seeds() {
-    let output = Command::new(".ci/nightly").arg("regressions").env("PROGRAM", "echo").output().unwrap();
+    let output = Command::new(format!("{ROOT}.ci/nightly")).arg("regressions").env("PROGRAM", "echo").output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
 
     let swept: BTreeSet<String> = printed
         .lines()
         .filter(|line| line.contains("--seeds 16..32"))
-        .filter_map(|line| line.split(' ').nth(1).map(str::to_owned))
+        .filter_map(|line| line.split(' ').nth(1).map(|path| format!("{ROOT}{path}")))
         .collect();
     let drawn: BTreeSet<String> = drawable().into_iter().map(|scenario| scenario.path).collect();
 
