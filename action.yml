@@ -5,8 +5,8 @@ description: Hunt for failures under simulated faults, write the job summary, an
 
 inputs:
   scenarios:
-    description: Scenario files, names or folders, one on each line. Without any, the built-in storms run.
-    default: ""
+    description: Scenario files, names or folders, one on each line.
+    required: true
   for:
     description: The wall-clock time after which no new run starts.
     default: 10m
@@ -38,7 +38,7 @@ runs:
 
     - id: cache
       if: inputs.program == ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ${{ steps.build.outputs.program }}
         key: ${{ steps.build.outputs.key }}
@@ -49,7 +49,7 @@ runs:
 
     # At the end of the job, a failed hunt would keep the program from being saved.
     - if: inputs.program == '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ${{ steps.build.outputs.program }}
         key: ${{ steps.build.outputs.key }}
@@ -62,10 +62,11 @@ runs:
         HUNT_FOR: ${{ inputs.for }}
         HUNT_OPTIONS: ${{ inputs.options }}
         HUNT_FAILURES: ${{ inputs.failures }}
-      run: '"$GITHUB_ACTION_PATH/.github/action/hunt"'
+      # The runner sends the signals of a cancelled job only to this shell's own process.
+      run: exec "$GITHUB_ACTION_PATH/.github/action/hunt"
 
     - if: always() && steps.hunt.outputs.failures != ''
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.artifact }}
         path: ${{ steps.hunt.outputs.failures }}
