@@ -14,16 +14,16 @@ jobs:
       STORMGLASS_GIT: ${{ vars.STORMGLASS_GIT }}
       STORMGLASS_REV: ${{ vars.STORMGLASS_REV }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: program
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with: {path: ~/.cargo/bin/stormglass, key: "stormglass-${{ vars.STORMGLASS_REV }}"}
       - if: steps.program.outputs.cache-hit != 'true'
         run: cargo install --locked --git "${STORMGLASS_GIT:?}" --rev "${STORMGLASS_REV:?}" stormglass
       - if: steps.program.outputs.cache-hit != 'true'
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with: {path: ~/.cargo/bin/stormglass, key: "stormglass-${{ vars.STORMGLASS_REV }}"}
       - run: stormglass hunt scenarios/shop.yaml --for 10m --quiet --format markdown >> "$GITHUB_STEP_SUMMARY"
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: failures, path: failures}

@@ -24,13 +24,13 @@ jobs:
     env:
       CARGO_INCREMENTAL: "0"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # .ci/compatibility/released-scenarios reads the commit of the release.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/cache@v6
         with:
           path: |
             /usr/local/cargo/registry
@@ -55,7 +55,7 @@ jobs:
       INSTA_UPDATE: "no"
       PROPTEST_RNG_SEED: "1"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: git config --global --add safe.directory '*'
       - run: .ci/nightly ${{ matrix.stage }}
 
@@ -72,14 +72,14 @@ jobs:
       INSTA_UPDATE: "no"
       PROPTEST_RNG_SEED: "1"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: .ci/setup build
       - if: matrix.runner != 'ubuntu-24.04'
         run: cargo test --locked --no-fail-fast
       - run: |
           cargo build --locked --bin stormglass
           .ci/checks/platforms hashes target/debug/stormglass >hashes.txt
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: "${{ matrix.runner }}", path: hashes.txt}
 
   same-traces:
@@ -87,5 +87,5 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 5
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
       - run: diff --unified=0 --from-file ubuntu-24.04/hashes.txt ./*/hashes.txt

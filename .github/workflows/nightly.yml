@@ -26,7 +26,7 @@ jobs:
     outputs:
       stages: ${{ steps.list.outputs.stages }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: list
         run: |
           stages=$(.ci/nightly --list | jq --raw-input . | jq --slurp --compact-output .)
@@ -38,9 +38,9 @@ jobs:
     timeout-minutes: 90
     container: rust:bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: .ci/nightly build
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: program, path: target/release/stormglass, retention-days: 7}
 
   stage:
@@ -60,16 +60,16 @@ jobs:
     env:
       STAGE: ${{ matrix.stage }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # Some stages read the commits of releases.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/download-artifact@v4
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/download-artifact@v8
         with: {name: program, path: target/program}
       - if: matrix.stage == 'corpus'
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with: {path: target/nightly/corpus, key: "corpus-${{ github.run_id }}-${{ github.run_attempt }}", restore-keys: corpus-}
       - name: Install the tools of the stage
         run: .ci/nightly --setup "$STAGE"
@@ -78,8 +78,8 @@ jobs:
           chmod +x target/program/stormglass
           PROGRAM=$PWD/target/program/stormglass .ci/nightly "$STAGE"
       - if: always() && matrix.stage == 'corpus'
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with: {path: target/nightly/corpus, key: "corpus-${{ github.run_id }}-${{ github.run_attempt }}"}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: "failures-${{ matrix.stage }}", path: target/nightly, if-no-files-found: ignore}

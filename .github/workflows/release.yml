@@ -20,7 +20,7 @@ jobs:
           - {platform: aarch64-macos, runner: macos-15}
           - {platform: x86_64-macos, runner: macos-15-intel}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # The program needs the C library that it was built with, or a newer one. So it is built and tried on Debian 12.
       - if: runner.os == 'Linux'
         run: |
@@ -38,7 +38,7 @@ jobs:
       - run: tar czf "stormglass-$GITHUB_REF_NAME-$PLATFORM.tar.gz" -C target/release stormglass
         env:
           PLATFORM: ${{ matrix.platform }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: "${{ matrix.platform }}", path: "stormglass-*.tar.gz", if-no-files-found: error}
 
   publish:
@@ -48,7 +48,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {merge-multiple: true}
       - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes stormglass-*.tar.gz
         env:
