@@ -2,6 +2,7 @@
 
 use std::io::{self, Seek, Write};
 use std::rc::Rc;
+use std::time::Duration;
 
 use stormglass_lab::base::SimTime;
 
@@ -70,6 +71,12 @@ pub trait Inspector {
 
     /// The paths of the files on its disks that are not empty, each with whether it is likely to be a server's data.
     fn files_on_disks(&self) -> Vec<(String, bool)>;
+
+    /// When such a file was last changed, by the host's clock.
+    fn changed_at(&self, path: &str) -> io::Result<Duration>;
+
+    /// Deletes such a file.
+    fn remove(&self, path: &str) -> io::Result<()>;
 
     /// Flips the bits of `mask` in one byte of such a file.
     fn flip(&self, path: &str, offset: u64, mask: u8) -> io::Result<()>;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use stormglass_kernel::container::Peer;
+use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Tail;
 use stormglass_kube::runtime::{ContainerId, ContainerSpec, ExitReason, SandboxId, Signal};
 use stormglass_kube::volume::cloud::MemoryCloud;
@@ -127,6 +128,12 @@ impl Machines {
             api_access: ApiAccess::default(),
             resizer: Resizer::default(),
         }));
+
+        if let Ok(kernel) = Kernel::of(sim) {
+            let exits = machines.borrow().exits.clone();
+            let own = kernel.clone();
+            kernel.judge_children_with(Box::new(move |program, end| exits.has_lost_peer(&own, program, end)));
+        }
         Self::keep_serving(machines.clone(), sim, 0);
         machines
     }

@@ -53,8 +53,8 @@ impl Directory {
         self.pods.borrow_mut().entry(peer).or_default().insert(host);
     }
 
-    pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
-        peers.iter().filter_map(|peer| self.pods.borrow().get(peer).cloned()).flatten().collect()
+    pub fn hosts_of(&self, peer: &Peer) -> Vec<String> {
+        self.pods.borrow().get(peer).into_iter().flatten().cloned().collect()
     }
 
     /// `address` is none for a headless Service, whose SRV records name its pods.
@@ -180,7 +180,7 @@ impl Network {
         Some(Service {
             address,
             ports: list(&service["spec"]["ports"]).iter().filter_map(port).collect(),
-            pods: directory.hosts_of(&BTreeSet::from([Peer::Address(address)])),
+            pods: directory.hosts_of(&Peer::Address(address)),
         })
     }
 

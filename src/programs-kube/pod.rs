@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_kernel::Exit;
-use stormglass_kernel::container::{Container as View, Outages, Source, time_to_recover};
+use stormglass_kernel::container::{Container as View, Outages, Peer, Source, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
+use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Settings, Tail};
 use stormglass_kube::csi::mount::below;
 use stormglass_kube::machine::{FUSE_DEVICE, NodeMounts};
@@ -19,6 +20,7 @@ use stormglass_lab::base::{HostId, ProcessId};
 use stormglass_lab::rt::backend;
 use stormglass_lab::rt::chan::oneshot;
 use stormglass_lab::sim::{Client, mistake};
+use stormglass_lab::world::engine::glass::net::Owner;
 
 use crate::api_access::access_of;
 use crate::container::{self, CommandOutput, Placement, Unmounted, code_of};
@@ -68,6 +70,18 @@ pub struct Exits {
 }
 
 impl Exits {
+    /// Whether a fault has kept from the program what it has tried to reach.
+    pub fn has_lost_peer(&self, kernel: &Kernel, program: Owner, end: &ProcessEnd) -> bool {
+        let resolver = |caller: &str, peer: &Peer| {
+            let mut hosts = self.directory.hosts_of(peer);
+            if hosts.iter().any(|host| host == API_SERVER) {
+                hosts.push(access_of(caller));
+            }
+            hosts
+        };
+        self.outages.borrow_mut().explain(kernel, &resolver, program, end)
+    }
+
     fn note(&self, pod: &Value, container: &Container, exit: Exit) {
         let Some(job) = list(&pod["metadata"]["ownerReferences"]).iter().find(|owner| owner["kind"] == "Job") else {
             return;
@@ -275,11 +289,8 @@ impl Pod {
         let is_retried = list(&self.object["metadata"]["ownerReferences"]).iter().any(|owner| owner["kind"] == "Job");
         let starts_again = is_retried || self.object["spec"]["restartPolicy"] != "Never";
 
-        let mut peers = self.exits.directory.hosts_of(&container.inside.view.take_peers());
-        if peers.iter().any(|peer| peer == API_SERVER) {
-            peers.push(access_of(&self.name));
-        }
-        starts_again && self.exits.outages.borrow().explain(&*sim.lab().world, end, &self.name, &peers)
+        let program = Owner { host: self.host, process: container.client.process() };
+        starts_again && Kernel::of(sim).is_ok_and(|kernel| self.exits.has_lost_peer(&kernel, program, end))
     }
 
     /// Kills its main container, as Linux does at the memory limit. Returns whether that container ran.

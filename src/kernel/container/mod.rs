@@ -7,9 +7,11 @@
 //! | `binds` | the bind mounts of directories, and their propagation |
 //! | `identity` | the user, the groups and the capabilities of a container's processes |
 //! | `volumes` | the disks that a runtime makes for a container |
+//! | `contacts` | what has become of the connections and the lookups of programs |
 //! | `peers` | whether a container has exited because a fault kept a peer from it |
 
 mod binds;
+pub(crate) mod contacts;
 mod identity;
 mod peers;
 pub mod volumes;
@@ -22,12 +24,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_lab::base::HostId;
+use stormglass_lab::rt::backend::SocketKey;
 pub use stormglass_lab::rt::mounts::{FuseMount, Propagation};
 
 use self::binds::OwnBinds;
 pub use self::binds::{Bind, NodeBinds, Sharing};
+pub use self::contacts::{Contact, Peer};
 pub use self::identity::{Capabilities, Capability, Identity};
-pub use self::peers::{Outages, Peer};
+pub use self::peers::{ChildJudge, Outages};
 use crate::Image;
 
 #[derive(Default)]
@@ -92,7 +96,10 @@ pub trait Gateway {
     fn forward(&self, port: u16) -> Option<SocketAddr>;
 
     /// It is asked before each `send` to another host. If it returns false, that call fails as after a reset.
-    fn lets_send(&self) -> bool;
+    fn lets_send(&self, connection: SocketKey, bytes: &[u8]) -> bool;
+
+    /// The same for the bytes that come from another host. It may change them.
+    fn lets_receive(&self, connection: SocketKey, bytes: &mut [u8]) -> bool;
 }
 
 /// What the DNS server of a container runtime tells one container.
@@ -121,8 +128,6 @@ pub struct State {
     pub(crate) last_pid: Cell<u32>,
     pub(crate) fuse_mounts: crate::linux::MountList,
     binds: OwnBinds,
-    /// What its processes have tried to reach.
-    pub(crate) peers: RefCell<BTreeSet<Peer>>,
 }
 
 pub struct Mount {
@@ -152,17 +157,6 @@ pub fn below<'p>(directory: &str, path: &'p str) -> Option<&'p str> {
 }
 
 impl Container {
-    pub(crate) fn note_peer(&self, peer: Peer) {
-        if self.runtime.is_some() {
-            self.state.peers.borrow_mut().insert(peer);
-        }
-    }
-
-    /// What its processes have tried to reach since the last call of this.
-    pub fn take_peers(&self) -> BTreeSet<Peer> {
-        self.state.peers.take()
-    }
-
     /// The innermost mount that holds a path, and the rest of the path.
     pub fn mount_of<'p>(&self, path: &'p str) -> Option<(&Mount, &'p str)> {
         self.mounts.iter().filter_map(|mount| Some((mount, below(&mount.at, path)?))).min_by_key(|(_, rest)| rest.len())

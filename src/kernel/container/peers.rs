@@ -1,191 +1,256 @@
 //! Many applications exit when they lose their database, and leave the rest to their restart policy. That is no crash.
 //!
-//! Rule: only a fault that stops a host that the container has tried to reach, or that has hit the traffic between the two,
-//! explains such an exit. A timeout is also explained by a fault that slows one of the two, or that has hit
-//! any traffic of that host.
+//! Rule: an exit is explained only by a call of that program, just before, which met a fault or a peer that had not
+//! recovered from one. The words of its error never excuse it.
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use stormglass_lab::__private::steps::OnLink;
-use stormglass_lab::__private::{EndCause, ProcessEnd, StepKind};
+use stormglass_lab::__private::ProcessEnd;
 use stormglass_lab::Sim;
-use stormglass_lab::base::{HostId, SimTime};
+use stormglass_lab::base::HostId;
 use stormglass_lab::harness::inject::ledger::Layer;
 use stormglass_lab::world::engine::World;
+use stormglass_lab::world::engine::glass::net::Owner;
 
-/// A client notices the loss of its peer only at its next request, or after a timeout.
-const NOTICED_WITHIN: Duration = Duration::from_secs(10);
-/// Linux's `TCP_RTO_MAX`.
-const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+use super::contacts::{Call, Peer, Period};
+use crate::linux::Kernel;
+
+/// An exit comes at most so long after a call that has failed, or has taken long.
+const EXITS_AFTER_FAILURE: Duration = Duration::from_secs(10);
+/// The same after an answer. Most answers are no errors, so this time is shorter.
+const EXITS_AFTER_ANSWER: Duration = Duration::from_secs(5);
+/// A peer may refuse its clients for so long after it looks ready, as while it replays its log or elects a leader.
+const RECOVERS_WITHIN: Duration = Duration::from_secs(10);
 /// Between two readings of the counters of links.
 const READ_EVERY: Duration = Duration::from_secs(1);
 const STOPPING: [Layer; 3] = [Layer::Process, Layer::Scheduling, Layer::Power];
 /// These stop a host only if it then is not ready.
 const IMPAIRING: [Layer; 2] = [Layer::Network, Layer::Disk];
-/// An uncaught exception is a way to stop only if its message has one of these, in lower case.
-const NETWORK_ERRORS: &str = "connection refused|connection reset|connection closed|connection lost|connection terminated|\
-    closed the connection|closed connection|lost connection|connectionerror|connectexception|could not connect|cannot connect|\
-    can't connect|failed to connect|unable to connect|error connecting|econnrefused|econnreset|etimedout|timed out|i/o timeout|\
-    deadline exceeded|could not resolve|could not translate host|no such host|unknownhost|enotfound|eai_again|name or service|\
-    name resolution|is unreachable|no route to host|broken pipe|epipe|unexpected eof|has gone away|link failure";
+const STALLING: [Layer; 2] = [Layer::Disk, Layer::Scheduling];
 
-/// These name a timeout, in lower case.
-const TIMEOUTS: [&str; 4] = ["timed out", "timeout", "etimedout", "deadline exceeded"];
+/// Gives the hosts that a program on the first host may reach under this address or name.
+pub type Resolver<'r> = &'r dyn Fn(&str, &Peer) -> Vec<String>;
 
-/// What a container has tried to reach.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Peer {
-    Address(Ipv4Addr),
-    /// A name that it has looked up, in lower case.
-    Name(String),
-}
-
-/// When faults have last kept hosts from serving.
+/// The periods in which something has held, in their order.
 #[derive(Default)]
-pub struct Outages {
-    /// By host: the last time at which it was down, and whether it still is.
-    down: BTreeMap<String, (Duration, bool)>,
-    /// By host: the last time at which a fault of its disk was in force, or one that slows its links.
-    slowed: BTreeMap<String, Duration>,
-    /// By host: the ID of the host whose network it uses, and when its links were last read.
-    hosts: BTreeMap<String, (HostId, Duration)>,
-    /// By the host and its peer: what [`hits`] last gave, and when that last changed.
-    links: BTreeMap<(HostId, HostId), (u64, Duration)>,
-    /// By the host and its peer.
-    slow_links: BTreeMap<(HostId, HostId), Delays>,
-}
+struct Periods(Vec<Period>);
 
-/// The latest series of segments that faults have hit on one link.
-#[derive(Default)]
-struct Delays {
-    /// What [`delays`] last gave.
-    count: u64,
-    first: Duration,
-    last: Duration,
-}
-
-impl Delays {
-    /// TCP doubles its pause after each lost segment. So a connection may stall once more for as long as the series has
-    /// lasted, although the fault is over.
-    fn may_last(&self, now: Duration) -> bool {
-        self.count > 0 && now <= self.last + LONGEST_PAUSE.min(self.last - self.first) + NOTICED_WITHIN
+impl Periods {
+    fn add(&mut self, period: Period) {
+        match self.0.last_mut() {
+            Some(last) if period.from <= last.until + READ_EVERY => last.until = period.until,
+            _ => self.0.push(period),
+        }
     }
 
-    fn note(&mut self, count: u64, now: Duration) {
-        if count != self.count {
-            let first = if self.may_last(now) { self.first } else { now };
-            *self = Self { count, first, last: now };
+    /// Whether one of them overlaps `period`, if it lasts for `aftermath` longer.
+    fn meet(&self, period: Period, aftermath: Duration) -> bool {
+        self.0.iter().any(|own| own.from <= period.until && period.from <= own.until + aftermath)
+    }
+}
+
+/// The periods in which a counter has risen.
+#[derive(Default)]
+struct Rises {
+    count: u64,
+    periods: Periods,
+}
+
+impl Rises {
+    fn note(&mut self, count: u64, since_last_reading: Period) {
+        if std::mem::replace(&mut self.count, count) != count {
+            self.periods.add(since_last_reading);
         }
     }
 }
 
-/// How often faults have cut, held or reset the traffic between two hosts, or have changed a lookup of the first host.
-fn hits(world: &dyn World, host: HostId, peer: HostId) -> u64 {
-    let directions = [world.link_counters(host, peer), world.link_counters(peer, host)];
-    let of_links: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
-    of_links + world.dns_affected(host)
+/// What faults have done to the traffic between a host and a peer.
+#[derive(Default)]
+struct Link {
+    /// They have cut, held or reset it, or have changed a lookup of the host.
+    cuts: Rises,
+    /// They have slowed a segment down, or have dropped it.
+    delays: Rises,
 }
 
-/// The same as [`hits`], with the segments that a lossy link has dropped.
-fn delays(world: &dyn World, host: HostId, peer: HostId) -> u64 {
-    let directions = [world.link_counters(host, peer), world.link_counters(peer, host)];
-    hits(world, host, peer) + directions.iter().map(|link| link.lost).sum::<u64>()
+#[derive(Default)]
+struct Host {
+    /// Its own ID, and that of the host whose network it uses. The API of a cluster is no host, and has none.
+    ids: Option<(HostId, HostId)>,
+    links_read_at: Duration,
+    is_down: bool,
+    down: Periods,
+    /// It was frozen, or its disk had a fault.
+    stalled: Periods,
 }
 
-/// No counter tells a slow segment from another one, so the kind of a fault in force has to tell.
-fn has_slow_link(sim: &Sim) -> bool {
-    let slows = |kind| StepKind::named(kind).is_some_and(|kind| matches!(kind.properties.link, OnLink::Degrades));
-    sim.reporter().past_faults().iter().any(|fault| fault.until == SimTime::NEVER && slows(fault.kind))
+/// When faults have kept hosts from serving.
+#[derive(Default)]
+pub struct Outages {
+    hosts: BTreeMap<String, Host>,
+    /// By the networks of the host and of its peer.
+    links: BTreeMap<(HostId, HostId), Link>,
 }
 
 impl Outages {
     /// Call it often for each host. `carrier` is the node of a pod. A host that a fault has hit is down until it is ready.
-    pub fn observe(&mut self, sim: &Sim, host: &str, carrier: Option<&str>, is_ready: bool) {
-        let is_blocked = |layers: &[Layer]| [host].into_iter().chain(carrier).any(|own| sim.is_blocked(own, layers));
-        let was_down = self.down.get(host).is_some_and(|(_, is_down)| *is_down);
+    pub fn observe(&mut self, sim: &Sim, name: &str, carrier: Option<&str>, is_ready: bool) {
+        let is_blocked = |layers: &[Layer]| [name].into_iter().chain(carrier).any(|own| sim.is_blocked(own, layers));
+        let now = sim.now();
+        let host = self.hosts.entry(name.into()).or_default();
 
-        if is_blocked(&STOPPING) || !is_ready && (was_down || is_blocked(&IMPAIRING)) {
-            self.note_down(host, sim.now());
-        } else if let Some((_, is_down)) = self.down.get_mut(host) {
-            *is_down = false;
+        host.is_down = is_blocked(&STOPPING) || !is_ready && (host.is_down || is_blocked(&IMPAIRING));
+        if host.is_down {
+            host.down.add(Period::instant(now));
+        }
+        if is_blocked(&STALLING) {
+            host.stalled.add(Period::instant(now));
         }
 
-        if is_blocked(&[Layer::Disk]) || is_blocked(&[Layer::Network]) && has_slow_link(sim) {
-            self.slowed.insert(host.into(), sim.now());
+        let is_due = host.ids.is_none() || now >= host.links_read_at + READ_EVERY;
+        if is_due && sim.host_names().iter().any(|own| own == name) {
+            let world = &*sim.lab().world;
+            let id = sim.machine(name).0;
+            let network = world.as_glass().map_or(id, |glass| glass.network(|net, _| net.network_of(id)));
+
+            host.ids = Some((id, network));
+            self.read_links(world, name);
         }
-        self.read_links(sim, host);
     }
 
-    fn read_links(&mut self, sim: &Sim, host: &str) {
-        let is_due = self.hosts.get(host).is_none_or(|(_, read_at)| sim.now() >= *read_at + READ_EVERY);
-        if !is_due || !sim.host_names().iter().any(|own| own == host) {
-            return;
-        }
+    fn read_links(&mut self, world: &dyn World, name: &str) {
+        let now = world.world_now().elapsed();
+        let Some(host) = self.hosts.get_mut(name) else { return };
+        let Some((_, own)) = host.ids else { return };
+        let period = Period { from: std::mem::replace(&mut host.links_read_at, now), until: now };
 
-        let own = sim.machine(host).0;
-        let id = sim.lab().world.as_glass().map_or(own, |glass| glass.network(|net, _| net.network_of(own)));
-        self.hosts.insert(host.into(), (id, sim.now()));
-        for (peer, _) in self.hosts.values() {
-            let world = &*sim.lab().world;
-            self.slow_links.entry((id, *peer)).or_default().note(delays(world, id, *peer), sim.now());
+        for (_, peer) in self.hosts.values().filter_map(|peer| peer.ids) {
+            let directions = [world.link_counters(own, peer), world.link_counters(peer, own)];
+            let cuts: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
 
-            let count = hits(world, id, *peer);
-            if count != self.links.get(&(id, *peer)).map_or(0, |(known, _)| *known) {
-                self.links.insert((id, *peer), (count, sim.now()));
-            }
+            let link = self.links.entry((own, peer)).or_default();
+            link.cuts.note(cuts + world.dns_affected(own), period);
+            link.delays.note(directions.iter().map(|link| link.lost + link.ruled).sum(), period);
         }
     }
 
     /// A fault that takes no time, such as the deletion of a pod, has stopped the host.
-    pub fn note_down(&mut self, host: &str, now: Duration) {
-        self.down.insert(host.into(), (now, true));
+    pub fn note_down(&mut self, name: &str, now: Duration) {
+        let host = self.hosts.entry(name.into()).or_default();
+        host.is_down = true;
+        host.down.add(Period::instant(now));
     }
 
-    /// Whether a fault explains this end of a container on `host`, which has tried to reach the hosts `peers`.
-    pub fn explain(&self, world: &dyn World, end: &ProcessEnd, host: &str, peers: &[String]) -> bool {
-        let is_recent = |time: Duration| world.now().elapsed() <= time + NOTICED_WITHIN;
-        let was_cut_off = |peer: &String| {
-            let Some(((own, _), (other, _))) = self.hosts.get(host).zip(self.hosts.get(peer)) else { return false };
-            let known = self.links.get(&(*own, *other));
-            hits(world, *own, *other) != known.map_or(0, |(count, _)| *count)
-                || known.is_some_and(|(_, time)| is_recent(*time))
-        };
-        // A peer may answer late because it waits for a third host.
-        let has_had_delays = |peer: &String| {
-            let Some((own, _)) = self.hosts.get(peer) else { return false };
-            self.hosts.values().any(|(other, _)| {
-                let known = self.slow_links.get(&(*own, *other));
-                delays(world, *own, *other) != known.map_or(0, |known| known.count)
-                    || known.is_some_and(|known| known.may_last(world.now().elapsed()))
-            })
-        };
-        let was_too_slow = |peer: &String| {
-            let was_slowed = |name: &str| self.slowed.get(name).is_some_and(|time| is_recent(*time));
-            names_timeout(end) && (was_slowed(peer) || was_slowed(host) || has_had_delays(peer))
-        };
-        let was_down = |peer: &String| self.down.get(peer).is_some_and(|(time, _)| is_recent(*time));
-        let was_lost = |peer: &String| was_down(peer) || was_cut_off(peer) || was_too_slow(peer);
+    /// Whether a fault explains this end of a program, or of one of its children.
+    pub fn explain(&mut self, kernel: &Kernel, resolver: Resolver<'_>, program: Owner, end: &ProcessEnd) -> bool {
+        if !is_plain_error(end) {
+            return false;
+        }
 
-        is_plain_error(end) && peers.iter().filter(|peer| *peer != host).any(was_lost)
+        // A fault may have hit a link since its last reading.
+        for name in Vec::from_iter(self.hosts.keys().cloned()) {
+            self.read_links(&*kernel.world, &name);
+        }
+
+        let now = kernel.world.world_now().elapsed();
+        let host = kernel.world.host_name(program.host);
+        let inquiry = Inquiry { outages: self, kernel, resolver, now };
+
+        // A health check has the same host, and makes calls of its own.
+        for contact in kernel.contacts_of(program.host).iter().filter(|contact| contact.process == program.process) {
+            for call in contact.calls(now) {
+                let is_soon = match call {
+                    Call::Heard(time) => now <= time + EXITS_AFTER_ANSWER,
+                    Call::Failed(period) | Call::Slow(period) => now <= period.until + EXITS_AFTER_FAILURE,
+                };
+                if is_soon && inquiry.has_met_fault(&host, &contact.peer, call, &mut BTreeSet::new()) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 }
 
-fn names_timeout(end: &ProcessEnd) -> bool {
-    let mut lines = end.panic.iter().chain(&end.last_line).map(|line| line.to_lowercase());
-    lines.any(|line| TIMEOUTS.iter().any(|words| line.contains(words)))
+/// Follows a call to the fault that it has met, through the peers that have passed it on.
+struct Inquiry<'i> {
+    outages: &'i Outages,
+    kernel: &'i Kernel,
+    resolver: Resolver<'i>,
+    now: Duration,
 }
 
-/// A failed assertion or a bad memory access is a bug, whatever has happened to a peer.
+impl Inquiry<'_> {
+    /// `asked` has the hosts whose own calls have been looked at.
+    fn has_met_fault(&self, caller: &str, peer: &Peer, call: Call, asked: &mut BTreeSet<String>) -> bool {
+        let peers = (self.resolver)(caller, peer);
+        let mut others = peers.iter().filter(|peer| *peer != caller);
+        others.any(|peer| self.was_kept_away(caller, peer, call) || self.was_in_trouble(peer, call, asked))
+    }
+
+    fn was_kept_away(&self, caller: &str, peer: &str, call: Call) -> bool {
+        let Outages { hosts, links } = self.outages;
+        let Some(peer) = hosts.get(peer) else { return false };
+        let caller = hosts.get(caller);
+        let ids = caller.and_then(|caller| caller.ids).zip(peer.ids);
+        let link = ids.and_then(|((_, own), (_, other))| links.get(&(own, other)));
+
+        let mut outages = [&peer.down].into_iter().chain(link.map(|link| &link.cuts.periods));
+        if outages.any(|outage| outage.meet(period_of(call), RECOVERS_WITHIN)) {
+            return true;
+        }
+
+        let Call::Slow(wait) = call else { return false };
+        let delays = [Some(&peer.stalled), caller.map(|own| &own.stalled), link.map(|link| &link.delays.periods)];
+        delays.into_iter().flatten().any(|delay| delay.meet(wait, Duration::ZERO))
+    }
+
+    /// A peer answers late or with an error if a call of its own has met a fault at about that time.
+    fn was_in_trouble(&self, peer: &str, call: Call, asked: &mut BTreeSet<String>) -> bool {
+        let Some((id, _)) = self.outages.hosts.get(peer).and_then(|host| host.ids) else { return false };
+        if !asked.insert(peer.into()) {
+            return false;
+        }
+
+        let outer = period_of(call);
+        for contact in self.kernel.contacts_of(id) {
+            for own in contact.calls(self.now) {
+                let (Call::Failed(inner) | Call::Slow(inner)) = own else { continue };
+                let is_near = inner.from <= outer.until && outer.from <= inner.until + RECOVERS_WITHIN;
+                if is_near && self.has_met_fault(peer, &contact.peer, own, asked) {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+}
+
+const fn period_of(call: Call) -> Period {
+    match call {
+        Call::Heard(time) => Period::instant(time),
+        Call::Failed(period) | Call::Slow(period) => period,
+    }
+}
+
+/// A failed assertion or a runtime error is a bug, whatever has happened to a peer.
 fn is_plain_error(end: &ProcessEnd) -> bool {
-    let names_network_error = |message: &String| {
-        let message = message.to_lowercase();
-        NETWORK_ERRORS.split('|').any(|words| message.contains(words))
-    };
-
-    let is_plain = end.cause == EndCause::Deliberate || end.panic.iter().any(names_network_error);
     // Some runtimes print a failed assertion in a form that is not known as a panic.
     let names_assertion = end.panic.iter().chain(&end.last_line).any(|line| line.to_lowercase().contains("assert"));
-    end.may_wait_for_peers() && is_plain && !names_assertion
+    end.may_wait_for_peers() && !names_assertion
+}
+
+/// Tells whether a fault explains the end of a child of this program.
+pub type ChildJudge = Box<dyn Fn(Owner, &ProcessEnd) -> bool>;
+
+impl Kernel {
+    /// The error of a service often ends a child: the one that a shell, `npm` or a master process has started.
+    pub fn judge_children_with(&self, judge: ChildJudge) {
+        self.child_judge.replace(Some(judge));
+    }
+
+    pub(crate) fn has_child_lost_peer(&self, program: Owner, end: &ProcessEnd) -> bool {
+        self.child_judge.borrow().as_ref().is_some_and(|judge| judge(program, end))
+    }
 }

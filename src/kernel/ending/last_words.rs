@@ -175,7 +175,7 @@ impl LastWords {
             (Some(current), Some(next)) if current.goes_on_with(&next) => current.add(&line),
             (_, Some(next)) => {
                 let (announced, _) = std::mem::take(&mut state.announced);
-                state.death = if next.is_of_dead_thread() { Death::Yes } else { announced };
+                state.death = if next.is_of_dead_thread() { Death::OfThread } else { announced };
                 state.report = Some(next);
             }
             (Some(current), None) => current.add(&line),
@@ -206,11 +206,14 @@ impl LastWords {
             return state.recovered.take();
         }
 
-        let is_dead = |report: &Report| {
-            state.death == Death::Yes || state.death == Death::IfCaughtByLibrary && report.begins_in_library()
+        let is_dead = |report: &Report| match state.death {
+            Death::No => false,
+            Death::IfCaughtByLibrary => report.begins_in_library(),
+            Death::OfRequest | Death::OfThread => true,
         };
         let report = state.report.as_ref().filter(|report| is_dead(report) && report.has_several_lines())?;
-        let panic = report.read().filter(|panic| panic.site.is_some())?;
+        let panic = if state.death == Death::OfThread { report.read_of_thread() } else { report.read() };
+        let panic = panic.filter(|panic| panic.site.is_some())?;
 
         state.death = Death::No;
         Some(panic)

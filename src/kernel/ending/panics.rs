@@ -28,7 +28,7 @@ const RUNTIME_ERRORS: [&str; 16] = [
     "entered unreachable code",
 ];
 /// Parts of the types of such errors in Python, Java, .NET, JavaScript, Ruby, PHP and C++.
-pub const RUNTIME_TYPES: [&str; 24] = [
+pub const RUNTIME_TYPES: [&str; 31] = [
     "Bad file descriptor",
     "AttributeError",
     "TypeError",
@@ -37,6 +37,13 @@ pub const RUNTIME_TYPES: [&str; 24] = [
     "NameError",
     "UnboundLocalError",
     "ZeroDivisionError",
+    "OverflowError",
+    "FloatingPointError",
+    "FloatDomainError",
+    "DivisionByZeroError",
+    "NoSuchMethodError",
+    "NoSuchFieldError",
+    "NoClassDefFoundError",
     "RecursionError",
     "ReferenceError",
     "RangeError",
@@ -239,6 +246,16 @@ impl Report {
 
     /// None if the lines only looked like a panic.
     pub fn read(&self) -> Option<Panic> {
+        self.read_as(false)
+    }
+
+    /// An error of the system has no place if it ends a program, which only passes it on. A thread that ends so is gone
+    /// for good, and its place tells which one it was.
+    pub fn read_of_thread(&self) -> Option<Panic> {
+        self.read_as(true)
+    }
+
+    fn read_as(&self, is_of_thread: bool) -> Option<Panic> {
         let (message, place, cause) = match self.runtime {
             Runtime::Go | Runtime::GoHandler => self.read_go()?,
             Runtime::Rust => self.read_rust(),
@@ -252,7 +269,7 @@ impl Report {
         };
 
         let site = place
-            .filter(|_| cause != EndCause::Deliberate || self.runtime == Runtime::Native)
+            .filter(|_| cause != EndCause::Deliberate || self.runtime == Runtime::Native || is_of_thread)
             .map(|place| Site { name: self.name(&message, &place, cause), place });
         let names_disk_error = self.lines.iter().any(|line| names_disk_error(line));
         Some(Panic {

@@ -2,11 +2,11 @@
 
 use super::panics::RUNTIME_TYPES;
 
-/// What Python, asyncio and the usual servers print before the traceback of an exception that no code of the program has caught.
-const UNCAUGHT: [&str; 9] = [
-    "Exception in thread ",
+/// What Python and asyncio print before the traceback of an exception that has ended a thread or a task.
+const UNCAUGHT_IN_THREAD: [&str; 2] = ["Exception in thread ", "exception was never retrieved"];
+/// What they and the usual servers print if it has ended only a request or a callback.
+const UNCAUGHT: [&str; 7] = [
     "Exception ignored in ",
-    "exception was never retrieved",
     "Exception in callback ",
     "Unhandled exception in client_connected_cb",
     "Fatal error: protocol.",
@@ -33,7 +33,8 @@ pub enum Death {
     No,
     /// Only if the traceback begins in a library, since that is where the exception was caught.
     IfCaughtByLibrary,
-    Yes,
+    OfRequest,
+    OfThread,
 }
 
 /// What this line says about a traceback that follows it.
@@ -42,8 +43,10 @@ pub fn announced_death(line: &str) -> Death {
     let is_candidate = line.contains("xception") || line.contains("rror");
     let has_any = |marks: &[&str]| is_candidate && marks.iter().any(|mark| line.contains(mark));
 
-    if has_any(&UNCAUGHT) {
-        Death::Yes
+    if has_any(&UNCAUGHT_IN_THREAD) {
+        Death::OfThread
+    } else if has_any(&UNCAUGHT) {
+        Death::OfRequest
     } else if has_any(&MAYBE_UNCAUGHT) {
         Death::IfCaughtByLibrary
     } else {
@@ -120,6 +123,10 @@ mod tests {
         let group =
             format!("  + Exception Group Traceback (most recent call last):\n  +-+------ 1 ------\n    | {member}");
         assert_eq!(deaths(&task.replace(traceback, &group)), ["RuntimeError /a.py:4"]);
+
+        let thread = format!("Exception in thread Thread-1:\n{}", traceback.replace("KeyError", "ConnectionError"));
+        assert_eq!(deaths(&thread), ["Deliberate /a.py:4"]);
+        assert!(deaths(&thread.replace("in thread Thread-1", "in ASGI application")).is_empty());
 
         let request = format!("Error handling request\n{traceback}");
         assert!(deaths(&request).is_empty());

@@ -42,7 +42,8 @@ pub use self::Error::{Absent, Errno, Unsupported};
 pub use self::fs::MountList;
 pub use self::process::{Body, Process, Program};
 pub use self::socket::encode_address;
-use crate::container::Container;
+use crate::container::contacts::Contacts;
+use crate::container::{ChildJudge, Container};
 pub use crate::real::{TimeStampTrap, claim_core, leave_reaper_behind, release_core};
 use crate::reports::Reports;
 
@@ -121,6 +122,8 @@ pub struct Kernel {
     groups: socket::Groups,
     /// What the processes of each host see, unless they have their own.
     containers: RefCell<BTreeMap<HostId, Rc<Container>>>,
+    pub(crate) contacts: Contacts,
+    pub(crate) child_judge: RefCell<Option<ChildJudge>>,
     executables: exe::Executables,
     supervised: Rc<exe::Supervised>,
     reports: Rc<Reports>,
@@ -180,6 +183,8 @@ impl Kernel {
             limits: limits::Limits::default(),
             groups: socket::Groups::default(),
             containers: RefCell::default(),
+            contacts: Contacts::default(),
+            child_judge: RefCell::default(),
             executables: exe::Executables::new(sim.chance("executables")),
             reports: reports(),
             supervised: supervised(),

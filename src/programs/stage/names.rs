@@ -95,11 +95,11 @@ impl Directory {
         self.0.borrow().contains_key(&address)
     }
 
-    pub fn hosts_of(&self, peers: &BTreeSet<Peer>) -> Vec<String> {
+    pub fn hosts_of(&self, peer: &Peer) -> Vec<String> {
         let mut hosts = Vec::new();
         for (address, endpoint) in self.0.borrow().iter() {
-            let is_named = |name: &String| peers.contains(&Peer::Name(name.to_ascii_lowercase()));
-            if peers.contains(&Peer::Address(*address)) || endpoint.network.names.iter().any(is_named) {
+            let is_named = |name: &String| *peer == Peer::Name(name.to_ascii_lowercase());
+            if *peer == Peer::Address(*address) || endpoint.network.names.iter().any(is_named) {
                 hosts.push(endpoint.host.clone());
             }
         }

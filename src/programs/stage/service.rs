@@ -1,11 +1,10 @@
 //! One container of a compose file: what it starts with, and the state that it is in.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_kernel::container::{Container as View, Gateway, Peer, Runtime};
+use stormglass_kernel::container::{Container as View, Gateway, Runtime};
 use stormglass_kernel::settings::Settings;
 use stormglass_kernel::{Exit, runtime};
 use stormglass_lab::Sim;
@@ -163,11 +162,6 @@ impl Service {
                 let _stays_on_a_failing_disk = disks.remove_file(host, path);
             }
         }
-    }
-
-    /// What it has tried to reach since the last call of this.
-    pub fn take_peers(&self) -> BTreeSet<Peer> {
-        self.settings.borrow().container.as_ref().map(|view| view.take_peers()).unwrap_or_default()
     }
 
     /// Whether `out_of_memory` has just killed one of its processes.

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_kernel::container::{Gateway, Outages, time_to_recover};
+use stormglass_kernel::container::{Gateway, Outages, Peer, time_to_recover};
 use stormglass_kernel::ending::ChildCrashes;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::{Capture, Input, Settings};
@@ -13,11 +13,12 @@ use stormglass_kernel::{Exit, report_end_of_server, runtime};
 use stormglass_lab::__private::{EndCause, Excuse, ProcessEnd};
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
-use stormglass_lab::rt::backend::world_now;
+use stormglass_lab::rt::backend::{calling_process, world_now};
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::sim::{Reporter, mistake};
 use stormglass_lab::world::disk::Disks;
 use stormglass_lab::world::engine::World;
+use stormglass_lab::world::engine::glass::net::Owner;
 
 use super::names::Directory;
 use super::service::{Service, State};
@@ -102,6 +103,9 @@ impl Services {
         for service in services.in_order_of_creation() {
             service.contain(sim, &mut volumes, &services.names, None).unwrap_or_else(|why| refuse(&service.spec, &why));
         }
+
+        let own = services.clone();
+        services.kernel.judge_children_with(Box::new(move |program, end| own.has_lost_peer(program, end)));
 
         services.publish_names();
         services.clone().tick(sim);
@@ -202,7 +206,7 @@ impl Services {
             service.last_life.set(Some((exit, now() - began)));
             // The container starts again after `out_of_memory` whatever its policy, as after any other fault.
             let starts_again = service.has_lacked_memory() || service.restarts_after(exit, restarts);
-            if !self.judge_exit(service, end, starts_again) {
+            if !self.judge_exit(index, end, starts_again) {
                 break;
             }
             if !starts_again {
@@ -234,7 +238,7 @@ impl Services {
         self.kernel.renew_network(self.hosts.borrow()[index]);
         service.renew_host_files(&self.disks, self.hosts.borrow()[index]);
         service.out_of_memory_at.take();
-        service.take_peers();
+        self.kernel.forget_contacts(self.hosts.borrow()[index]);
 
         let child_crashes = if service.may_crash { ChildCrashes::Excused } else { ChildCrashes::Fail };
         let capture = Rc::new(Capture { child_crashes, ..Capture::default() });
@@ -256,7 +260,9 @@ impl Services {
     }
 
     /// A restart policy hides no crash. Returns whether the policy decides what comes next.
-    fn judge_exit(&self, service: &Service, end: ProcessEnd, starts_again: bool) -> bool {
+    fn judge_exit(&self, index: usize, end: ProcessEnd, starts_again: bool) -> bool {
+        let service = &self.all[index];
+        let program = calling_process().map(|process| Owner { host: self.hosts.borrow()[index], process });
         let host = &service.spec.host;
         let is_first_boot = self.is_booting.get() && !service.was_hit.get();
 
@@ -284,7 +290,7 @@ impl Services {
                 self.reporter.warn(format!("`{host}` restarted while it booted: {}", end.status));
                 self.report(service, end, Some(Excuse::FirstBoot));
             }
-            _ if starts_again && self.has_lost_peer(service, &end) => {
+            _ if starts_again && program.is_some_and(|program| self.has_lost_peer(program, &end)) => {
                 self.report(service, end, Some(Excuse::PeerDown));
             }
             _ => {
@@ -295,12 +301,16 @@ impl Services {
         true
     }
 
-    /// Whether a fault has kept from the container what it has tried to reach.
-    fn has_lost_peer(&self, service: &Service, end: &ProcessEnd) -> bool {
-        let mut peers = self.names.hosts_of(&service.take_peers());
-        peers.extend(service.spec.network.owner.clone());
-
-        self.outages.borrow().explain(&*self.world, end, &service.spec.host, &peers)
+    /// Whether a fault has kept from the program what it has tried to reach.
+    fn has_lost_peer(&self, program: Owner, end: &ProcessEnd) -> bool {
+        let resolver = |caller: &str, peer: &Peer| match peer {
+            // A container that shares the network of another one reaches it on loopback.
+            Peer::Address(address) if address.is_loopback() => {
+                Vec::from_iter(self.named(caller).and_then(|service| service.spec.network.owner.clone()))
+            }
+            _ => self.names.hosts_of(peer),
+        };
+        self.outages.borrow_mut().explain(&self.kernel, &resolver, program, end)
     }
 
     pub fn note_out_of_memory(&self, host: &str, now: Duration) {

@@ -39,6 +39,7 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
     let times_out = polls.replace("|| exit 1", "|| { echo timed out >&2; exit 1; }");
     let times_out_anyway = polls.replace("exit 3", "echo timed out >&2; exit 3");
     let asserts = application("echo \"AssertionError: connection refused\" >&2; exit 1");
+    let never_asks_again = "sleep 0.5; busybox nc db 80 </dev/null || true; sleep 3; echo refused >&2; exit 3";
     let forgets =
         "test -e /again && { sleep 3; exit 3; }; touch /again; busybox nc db 80 </dev/null || true; sleep 999";
 
@@ -48,6 +49,8 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
         (polls, "degrade: {from: app, to: db, for: 1h, latency: {const: 1ms}}", 15),
         (polls, "partition: {from: other, to: db, for: 1h}", 15),
         (&times_out_anyway, "partition: {from: other, to: db, for: 1h}", 15),
+        (&times_out_anyway, "degrade: {from: app, to: db, for: 1h, latency: {const: 1ms}}", 15),
+        (never_asks_again, "wait: 2s, kill: {target: db, restart_after: 3s}", 15),
         (&asserts, "kill: {target: db, restart_after: 3s}", 15),
         (forgets, "kill: {target: app, restart_after: 1s}, kill: {target: db, restart_after: 3s}", 15),
     ] {

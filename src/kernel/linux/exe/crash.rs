@@ -122,7 +122,10 @@ impl Process {
         }
 
         end.child_program = Some(program);
-        let excuse = (capture.child_crashes == ChildCrashes::Excused).then_some(Excuse::MayCrash);
+        let excuse = match capture.child_crashes {
+            ChildCrashes::Excused => Some(Excuse::MayCrash),
+            _ => self.kernel.has_child_lost_peer(self.owner, &end).then_some(Excuse::PeerDown),
+        };
         let at = self.kernel.world.world_now();
         self.kernel.reporter.report_end(Ended { host, process: self.owner.process, at, end, excuse });
     }

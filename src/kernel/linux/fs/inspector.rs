@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFREG};
 use stormglass_lab::base::{HostId, Seed};
+use stormglass_lab::rt::backend::Files;
 
 use super::layers::Node;
 use crate::container::below;
@@ -109,6 +111,19 @@ impl Inspector for Onlooker {
             }
         }
         files
+    }
+
+    fn changed_at(&self, path: &str) -> io::Result<Duration> {
+        Ok(self.file(path)?.attributes.changed)
+    }
+
+    fn remove(&self, path: &str) -> io::Result<()> {
+        let path = self.path(path, false)?;
+        let on_disk = self.0.to_remove(&path)?;
+
+        self.0.kernel.disks.remove_file(self.0.host(), &on_disk).result?;
+        self.0.hide(&path);
+        Ok(())
     }
 
     fn flip(&self, path: &str, offset: u64, mask: u8) -> io::Result<()> {

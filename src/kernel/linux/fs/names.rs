@@ -116,7 +116,7 @@ impl Process {
     }
 
     /// Copies up what is about to be removed or replaced, so that the disk checks the call.
-    fn to_remove(&self, path: &str) -> Result<String> {
+    pub(super) fn to_remove(&self, path: &str) -> Result<String> {
         require(self.container.mount_point_of(path).is_none_or(|at| at != path), libc::EBUSY)?;
         let on_disk = self.to_change(path)?;
         if self.lower(path).is_some() {

@@ -16,7 +16,7 @@ use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, TcpO
 use super::address::{Address, wildcard};
 use super::ports::UsedPort;
 use super::{Options, Protocol, Received, dns};
-use crate::container::Peer;
+use crate::container::{Contact, Gateway, Peer};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -102,6 +102,10 @@ pub struct Tcp {
     waker: Waker,
     /// The DNS server is no host of the engine. With a connection to it, `state` only holds the local port.
     name_server: OnceCell<Rc<dns::Connection>>,
+    /// Of a connection that the program has opened.
+    contact: RefCell<Option<Rc<Contact>>>,
+    /// Of a connection from a test command to another host.
+    gateway: OnceCell<Rc<dyn Gateway>>,
 }
 
 impl Tcp {
@@ -128,6 +132,8 @@ impl Tcp {
             waker: queue.waker(),
             queue,
             name_server: OnceCell::new(),
+            contact: RefCell::default(),
+            gateway: OnceCell::new(),
         }
     }
 
@@ -141,6 +147,26 @@ impl Tcp {
         self.name_server.get_or_init(|| dns::Connection::new(server, self.queue.clone()));
         self.queue.wake();
         Ok(())
+    }
+
+    /// Tells its contact what has just happened.
+    fn note(&self, event: impl FnOnce(&Contact, Duration)) {
+        if let Some(contact) = &*self.contact.borrow() {
+            event(contact, self.kernel.world.world_now().elapsed());
+        }
+    }
+
+    fn note_if_failed<T>(&self, result: Result<T>) -> Result<T> {
+        if result.as_ref().is_err_and(|error| *error != AGAIN) {
+            self.note(Contact::note_failure);
+        }
+        result
+    }
+
+    fn close_contact(&self) {
+        let Some(contact) = self.contact.take() else { return };
+        let state = self.stream(0).map(|key| self.readiness(key)).unwrap_or_default();
+        contact.note_close(self.kernel.world.world_now().elapsed(), state.read_closed || state.dead);
     }
 
     fn key(&self) -> Option<SocketKey> {
@@ -172,6 +198,7 @@ impl Tcp {
 
 impl Drop for Tcp {
     fn drop(&mut self) {
+        self.close_contact();
         if let Some((port, key)) = self.port.take().filter(|_| self.is_accepted).zip(self.key()) {
             // A close with unread bytes resets the connection, which leaves nothing behind.
             let now = self.readiness(key);
@@ -194,6 +221,15 @@ impl Protocol for Tcp {
             State::Listening(key) => return when(self.readiness(key).waiting > 0, EPOLLIN),
             State::Stream(key) => self.readiness(key),
         };
+        self.note(|contact, time| {
+            contact.note_listening();
+            if now.failed && contact.is_in_handshake() {
+                contact.note_failure(time);
+            } else if !now.connecting && self.connecting.get() {
+                contact.note_handshake(time);
+            }
+        });
+
         let (read_closed, write_closed) =
             (now.read_closed || now.dead || self.read_shut.get(), now.write_closed || now.dead);
         when(now.waiting > 0, EPOLLIN)
@@ -228,13 +264,14 @@ impl Protocol for Tcp {
 
         process.require_route(to)?;
 
-        let is_local = to.ip().to_canonical().is_loopback() || to.ip().is_unspecified();
-        if let Some(gateway) = process.container.gateway.as_ref().filter(|_| is_local) {
-            to = gateway.forward(to.port()).unwrap_or(to);
-        }
-
-        if let IpAddr::V4(ip) = to.ip().to_canonical() {
-            process.container.note_peer(Peer::Address(ip));
+        let is_local = |address: SocketAddr| address.ip().to_canonical().is_loopback() || address.ip().is_unspecified();
+        if let Some(gateway) = &process.container.gateway {
+            if is_local(to) {
+                to = gateway.forward(to.port()).unwrap_or(to);
+            }
+            if !is_local(to) {
+                self.gateway.get_or_init(|| gateway.clone());
+            }
         }
 
         match self.state.get() {
@@ -243,7 +280,14 @@ impl Protocol for Tcp {
             State::Stream(_) if self.connecting.get() => return self.connected(),
             State::Stream(_) | State::Listening(_) => return Err(Errno(libc::EISCONN)),
         }
-        let key = self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?))?;
+
+        self.close_contact();
+        if let IpAddr::V4(ip) = to.ip().to_canonical() {
+            self.contact.replace(Some(self.kernel.open_contact(self.owner, Peer::Address(ip))));
+        }
+
+        let key = self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?));
+        let key = self.note_if_failed(key)?;
         self.state.set(State::Stream(key));
         self.readiness(key);
         self.connecting.set(true);
@@ -263,8 +307,10 @@ impl Protocol for Tcp {
             // The socket may try again.
             self.kernel.tell_net(|net, cx| net.close(cx, key))?;
             self.state.set(State::New);
+        } else if ended.is_ok() {
+            self.note(Contact::note_handshake);
         }
-        ended
+        self.note_if_failed(ended)
     }
 
     fn listen(&self, _: &Process, backlog: u32) -> Result<()> {
@@ -305,13 +351,10 @@ impl Protocol for Tcp {
 
         let key = self.stream(libc::EPIPE)?;
         require(!self.readiness(key).connecting, libc::EAGAIN)?;
-        if let Some(gateway) = &process.container.gateway {
-            let is_local =
-                self.kernel.net(|net, _| Ok(net.peer(key).is_ok_and(|peer| peer.ip().to_canonical().is_loopback())))?;
-            require(is_local || gateway.lets_send(), libc::ECONNRESET)?;
-        }
+        require(self.gateway.get().is_none_or(|gateway| gateway.lets_send(key, bytes)), libc::ECONNRESET)?;
 
-        let sent = self.poll(|net, cx, context| net.poll_write(cx, key, context, bytes))?;
+        self.note(Contact::note_request);
+        let sent = self.note_if_failed(self.poll(|net, cx, context| net.poll_write(cx, key, context, bytes)))?;
         if sent < bytes.len() {
             // An edge-triggered program waits for room now.
             self.readiness(key);
@@ -328,11 +371,24 @@ impl Protocol for Tcp {
         if peek && self.available() > 0 {
             return self.kernel.net(|net, _| Ok(Received::bytes(net.peek(key, into))));
         }
+
         let mut buffer = ReadBuf::new(into);
-        match self.poll(|net, cx, context| net.poll_read(cx, key, context, &mut buffer)) {
-            Err(AGAIN) if self.read_shut.get() => Ok(Received::default()),
-            read => read.map(|()| Received::bytes(buffer.filled().len())),
+        let read = self.note_if_failed(self.poll(|net, cx, context| net.poll_read(cx, key, context, &mut buffer)));
+        let len = buffer.filled().len();
+        match read {
+            Err(AGAIN) if self.read_shut.get() => {}
+            Err(error) => {
+                self.note(|contact, _| contact.note_listening());
+                return Err(error);
+            }
+            Ok(()) if len == 0 => self.note(Contact::note_failure),
+            Ok(()) => {
+                let is_let_in = self.gateway.get().is_none_or(|gateway| gateway.lets_receive(key, &mut into[..len]));
+                require(is_let_in, libc::ECONNRESET)?;
+                self.note(Contact::note_answer);
+            }
         }
+        Ok(Received::bytes(len))
     }
 
     fn is_drained(&self) -> bool {

@@ -72,10 +72,10 @@ impl Udp {
     }
 
     fn ask_name_server(&self, process: &Process, server: SocketAddr, query: Vec<u8>) {
-        let container = process.container.clone();
+        let asker = dns::Asker::of(process);
         let (answers, queue) = (self.answers.clone(), self.queue.clone());
         crate::real::spawn(&*self.kernel.world, "dns", async move {
-            let answer = dns::answer(&container, &query, dns::Transport::Udp).await;
+            let answer = asker.answer(&query, dns::Transport::Udp).await;
             answers.borrow_mut().extend(answer.map(|answer| (server, answer)));
             queue.wake();
         });

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use libc::{EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
 
-use super::{Transport, answer};
+use super::{Asker, Transport};
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -65,11 +65,11 @@ impl Connection {
 
         while let Some(query) = self.take_query() {
             let connection = self.clone();
-            let container = process.container.clone();
+            let asker = Asker::of(process);
 
             self.open_queries.update(|count| count + 1);
             crate::real::spawn(&*process.kernel.world, "dns", async move {
-                connection.add_reply(answer(&container, &query, Transport::Tcp).await);
+                connection.add_reply(asker.answer(&query, Transport::Tcp).await);
             });
         }
         Ok(bytes.len())

@@ -12,13 +12,16 @@ mod message;
 
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::rc::Rc;
 
 use stormglass_lab::rt::net::lookup_host;
+use stormglass_lab::world::engine::glass::net::Owner;
 
 pub use self::connection::Connection;
 pub use self::message::Transport;
 use self::message::{A, PTR, Query, Refusal, SRV, encoded_name, service_record};
-use crate::container::{Container, Peer};
+use crate::container::{Contact, Container, Peer};
+use crate::linux::Kernel;
 use crate::linux::process::Process;
 
 const NAME_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(127, 0, 0, 53), 53);
@@ -78,16 +81,45 @@ async fn records(container: &Container, name: &str, kind: u16) -> Result<Vec<Vec
     Ok(found.iter().filter(|_| kind == A).map(|address| address.octets().into()).collect())
 }
 
-/// The reply to a query; none if it is malformed.
-pub async fn answer(container: &Container, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
-    let query = Query::parse(message)?;
-    if query.has_unknown_version() {
-        return Some(query.reply(&Err(Refusal::BadVersion), transport));
+/// The program that asks. Its query may outlive it.
+pub struct Asker {
+    kernel: Rc<Kernel>,
+    owner: Owner,
+    container: Rc<Container>,
+}
+
+/// Closes the contact of a query, also if a fault ends the task that answers it.
+struct Lookup<'k> {
+    kernel: &'k Kernel,
+    contact: Rc<Contact>,
+}
+
+impl Drop for Lookup<'_> {
+    fn drop(&mut self) {
+        self.contact.note_close(self.kernel.world.world_now().elapsed(), false);
+    }
+}
+
+impl Asker {
+    pub fn of(process: &Process) -> Self {
+        Self { kernel: process.kernel.clone(), owner: process.owner, container: process.container.clone() }
     }
 
-    // The program may give up before the answer comes.
-    container.note_peer(Peer::Name(query.name.to_ascii_lowercase()));
-    let found = records(container, &query.name, query.kind).await;
+    /// The reply to a query; none if it is malformed.
+    pub async fn answer(&self, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
+        let query = Query::parse(message)?;
+        if query.has_unknown_version() {
+            return Some(query.reply(&Err(Refusal::BadVersion), transport));
+        }
 
-    Some(query.reply(&found, transport))
+        let contact = self.kernel.open_contact(self.owner, Peer::Name(query.name.to_ascii_lowercase()));
+        let lookup = Lookup { kernel: &self.kernel, contact };
+        let found = records(&self.container, &query.name, query.kind).await;
+
+        // A lookup that closes without an answer has failed.
+        if found.is_ok() {
+            lookup.contact.note_answer(self.kernel.world.world_now().elapsed());
+        }
+        Some(query.reply(&found, transport))
+    }
 }
