@@ -11,7 +11,7 @@ use stormglass_lab::session::Answer;
 
 use crate::outages::Outages;
 use crate::replay::{Likeness, Replay};
-use crate::workload::TestFailure;
+use crate::workload::{Observed, Suspicion};
 
 /// How much of a run's report is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,11 @@ pub struct Outcome {
     /// Of a failure after a `clock_step`, once it has been run without those.
     pub(crate) needs_clock_step: Option<NeedsClockStep>,
     /// If its failure is that of the team's tests.
-    pub(crate) test_failure: Option<TestFailure>,
+    pub(crate) suspicion: Option<Suspicion>,
+    /// Of a control.
+    pub(crate) observed: Option<Observed>,
+    /// Whether the failure of the team's tests also shows without the faults. The run is then vacuous.
+    pub is_excused: bool,
     /// What has stayed wrong for the whole of `ready_within`.
     pub(crate) lasting_troubles: BTreeSet<String>,
     /// Whether only a dependency has failed, after a boot that has succeeded.
@@ -68,7 +72,9 @@ impl Outcome {
             canary: Canary::Inconclusive,
             outages: Outages::default(),
             needs_clock_step: None,
-            test_failure: None,
+            suspicion: None,
+            observed: None,
+            is_excused: false,
             lasting_troubles: BTreeSet::new(),
             is_of_dependency: false,
             is_skipped: false,
@@ -86,9 +92,9 @@ impl Outcome {
         self.booted
     }
 
-    /// The name of its failure folder; none after a pass.
+    /// The name of its failure folder; none after a pass or an excused run.
     pub fn signature(&self) -> Option<String> {
-        if self.verdict == Verdict::Pass {
+        if self.verdict == Verdict::Pass || self.is_excused {
             return None;
         }
 
@@ -219,6 +225,7 @@ impl Outcome {
             "signature": self.signature(),
             "message": self.message,
             "of_dependency": self.is_of_dependency,
+            "excused": self.is_excused,
             "trace_hash": answer.trace_hash,
             "faults": answer.storms,
             "counts": answer.counts,

@@ -160,8 +160,51 @@ impl Pool {
         }
     }
 
-    /// Runs an order in a fork of a booted worker, or with `alone` from its boot on. A run that finds a spin loop starts again.
+    /// Runs an order in a fork of a booted worker, or with `alone` from its boot on.
+    ///
+    /// A failure of the team's tests gets its control. If that shows the same, the run is repeated with this excuse,
+    /// since the failure has ended it before its other checks.
     pub fn carry_out(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
+        loop {
+            let outcome = self.run_to_end(order.clone(), alone, around);
+            let Some(suspicion) = outcome.suspicion.as_ref().filter(|_| !order.is_canary) else { return outcome };
+
+            let mut controls = Vec::new();
+            let mut is_excused = false;
+            for form in suspicion.control.forms() {
+                let control = Order {
+                    steps: None,
+                    must_act: MustAct::Nothing,
+                    recorded: None,
+                    has_storm: false,
+                    variation: None,
+                    small: None,
+                    avoided_kinds: BTreeSet::new(),
+                    tests: TestOrder { control: Some(form), ..TestOrder::default() },
+                    ..order.clone()
+                };
+
+                let control = self.run_to_end(control, None, around);
+                if control.verdict == Verdict::OverBudget {
+                    let why = format!("the control of a failed test has no result: {}", control.message);
+                    return Outcome::without_run(order.seed, Verdict::OverBudget, why);
+                }
+
+                controls.extend(control.observed);
+                is_excused = suspicion.excuse(&controls, &mut order.tests.excuses);
+                if is_excused {
+                    break;
+                }
+            }
+
+            if !is_excused {
+                return outcome;
+            }
+        }
+    }
+
+    /// A run that finds a spin loop starts again.
+    fn run_to_end(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
         loop {
             let mut outcome = self.try_once(&order, alone, around);
             lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);

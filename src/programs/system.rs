@@ -27,32 +27,10 @@ use crate::runner::STOPPED_EARLY;
 use crate::scenario::plan_of;
 use crate::steering::{Steering, kinds_of};
 use crate::worker::Order;
-use crate::workload::{TestFailure, TestOrder};
 use crate::{Outcome, Outputs, Scenario, Verdict};
 
 /// So many failures with one signature are run again on ext4.
 const RERUNS: u32 = 3;
-
-/// What the controls of the team's tests have shown.
-struct Leftovers {
-    /// They come without any fault, once a test has been interrupted.
-    symptoms: BTreeSet<String>,
-    /// The interruptions that a control has had already.
-    tried: BTreeSet<u64>,
-}
-
-impl Leftovers {
-    const fn new() -> Self {
-        Self { symptoms: BTreeSet::new(), tried: BTreeSet::new() }
-    }
-
-    /// Whether a control could show anything new. It then counts as made.
-    fn needs_control(&mut self, failure: &TestFailure) -> bool {
-        let count = self.tried.len();
-        self.tried.extend(&failure.interruptions);
-        self.tried.len() > count && !failure.symptoms.is_subset(&self.symptoms)
-    }
-}
 
 /// One scenario, and the workers that run it.
 pub struct Executables {
@@ -63,9 +41,6 @@ pub struct Executables {
     reruns_left: Mutex<BTreeMap<String, u32>>,
     /// The same, without the steps of clocks.
     clock_reruns_left: Mutex<BTreeMap<String, u32>>,
-    leftovers: Mutex<Leftovers>,
-    /// A job holds it during a control, so that no other job judges the same failure before the control has ended.
-    control: Mutex<()>,
     /// In a hunt that may choose its seeds.
     steering: Option<Mutex<Steering>>,
     failed_boots: Mutex<BTreeSet<u64>>,
@@ -85,8 +60,6 @@ impl Executables {
             program,
             reruns_left: Mutex::new(BTreeMap::new()),
             clock_reruns_left: Mutex::new(BTreeMap::new()),
-            leftovers: Mutex::new(Leftovers::new()),
-            control: Mutex::new(()),
             steering: None,
             failed_boots: Mutex::new(BTreeSet::new()),
             tolerance: Tolerance { data_loss: false, dependencies: false },
@@ -100,7 +73,7 @@ impl Executables {
 
     /// Whether a run counts as a failure.
     pub fn has_failed(&self, outcome: &Outcome) -> bool {
-        self.tolerance.fails(outcome.verdict, outcome.is_of_dependency)
+        !outcome.is_excused && self.tolerance.fails(outcome.verdict, outcome.is_of_dependency)
     }
 
     pub const fn scenario(&self) -> &Scenario {
@@ -131,7 +104,6 @@ impl Executables {
         let order = self.order(input);
         let outcome = self.pool.carry_out(order.clone(), Some(outputs), &Surroundings::default());
 
-        let outcome = self.rule_out_leftovers(&order, Some(outputs), outcome);
         let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, Some(outputs), outcome));
         self.rerun(input, &mut outcome);
         judged(outcome)
@@ -218,42 +190,8 @@ impl Executables {
         plan_of(outcome)
     }
 
-    /// The scenario's own run of a seed, with what the controls of its tests have shown.
-    fn own_order(&self, seed: u64) -> Order {
-        let tests = TestOrder { leftovers: lock(&self.leftovers).symptoms.clone(), ..TestOrder::default() };
-        Order { tests, ..self.pool.order(seed) }
-    }
-
-    /// A test may fail only on what an interrupted test has left behind. A replay without faults tells that, in which only
-    /// the tests are interrupted. If it shows the same failure, the run is repeated with that failure excused.
-    fn rule_out_leftovers(&self, order: &Order, alone: Option<&Outputs>, outcome: Outcome) -> Outcome {
-        let Some(failure) = &outcome.test_failure else { return outcome };
-
-        let turn = lock(&self.control);
-        if lock(&self.leftovers).needs_control(failure) {
-            let control = Order {
-                steps: None,
-                must_act: MustAct::Nothing,
-                recorded: None,
-                has_storm: false,
-                tests: TestOrder { interruptions: failure.interruptions.clone(), ..TestOrder::default() },
-                cuts: order.cuts.clone(),
-                ..self.pool.order(order.seed)
-            };
-            let shown = self.pool.carry_out(control, None, &Surroundings::default()).test_failure;
-            lock(&self.leftovers).symptoms.extend(shown.into_iter().flat_map(|shown| shown.symptoms));
-        }
-        drop(turn);
-
-        let tests = self.own_order(order.seed).tests;
-        if !failure.symptoms.is_subset(&tests.leftovers) {
-            return outcome;
-        }
-        self.pool.carry_out(Order { tests, ..order.clone() }, alone, &Surroundings::default())
-    }
-
     fn order(&self, input: &Input) -> Order {
-        let own = self.own_order(input.seed.0);
+        let own = self.pool.order(input.seed.0);
         if input.small.is_none() {
             return Order { variation: input.variation.clone(), ..own };
         }
@@ -358,7 +296,6 @@ impl SystemUnderTest for Executables {
 
         let order = Order { avoided_kinds, ..self.order(input) };
         let outcome = self.pool.carry_out(order.clone(), alone.as_ref(), &start.surroundings());
-        let outcome = self.rule_out_leftovers(&order, alone.as_ref(), outcome);
         let mut outcome = self.look_behind_loss(self.rule_out_early_check(&order, alone.as_ref(), outcome));
         if !start.is_fresh {
             self.rerun(input, &mut outcome);
@@ -411,6 +348,7 @@ impl SystemUnderTest for Executables {
         RunRecord {
             verdict: outcome.verdict,
             is_of_dependency: outcome.is_of_dependency,
+            is_excused: outcome.is_excused,
             on_ext4: outcome.on_ext4.clone(),
             canary: finished.input.is_canary.then_some(outcome.canary),
             stalls: outcome.outages.longest_by_kind(),
@@ -476,7 +414,7 @@ impl SystemUnderTest for Executables {
             return None;
         }
 
-        let own = self.own_order(plan["seed"].as_u64()?);
+        let own = self.pool.order(plan["seed"].as_u64()?);
         let order = Order { steps: Some(steps), must_act: MustAct::Nothing, recorded: None, has_storm: false, ..own };
         Some(judged(self.pool.carry_out(order, None, &Surroundings::default())))
     }

@@ -269,7 +269,7 @@ fn run_trunk(play: &mut Play<'_>, first: Order, mut orders: impl Iterator<Item =
             let next = match fork(play, &order) {
                 Forked::Copy => {
                     is_copy = true;
-                    play.learn_troubles(&order);
+                    play.take_order(&order);
                     play.session.cut(&order.cuts);
                     return play.add_faults(&order);
                 }

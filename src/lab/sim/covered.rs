@@ -23,6 +23,9 @@ pub struct Covered {
     possible_faults: BTreeSet<String>,
     /// By kind: how many operations have succeeded.
     operations: BTreeMap<String, u64>,
+    /// How many passes of a team's tests have met a fault. None without such tests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    passes_at_faults: Option<u64>,
     /// By the sentence that says what is covered.
     claims: BTreeMap<String, Claim>,
     /// By signature: how many exits each excuse has covered.
@@ -93,6 +96,16 @@ impl Covered {
         }
     }
 
+    /// Counts the passes of a team's tests that have met a fault.
+    pub fn add_passes_at_faults(&mut self, passes: u64) {
+        *self.passes_at_faults.get_or_insert_default() += passes;
+    }
+
+    /// Says how many of those there are.
+    pub fn passes_at_faults(&self) -> Option<String> {
+        Some(format!("{} of the tests met a fault", counted(self.passes_at_faults?, "pass", "passes")))
+    }
+
     /// Notes whether this run has shown what the sentence says.
     pub fn claim(&mut self, sentence: &str, is_shown: bool, lack: Lack) {
         let claim =
@@ -117,6 +130,9 @@ impl Covered {
     pub fn add(&mut self, other: &Self) {
         add_counts(&mut self.faults, &other.faults);
         add_counts(&mut self.operations, &other.operations);
+        if let Some(passes) = other.passes_at_faults {
+            self.add_passes_at_faults(passes);
+        }
         for (signature, counts) in &other.excused {
             add_counts(self.excused.entry(signature.clone()).or_default(), counts);
         }
@@ -152,7 +168,7 @@ impl Covered {
     }
 
     fn shown(&self) -> Vec<String> {
-        [self.shown_counts(), self.shown_claims()].concat()
+        [self.shown_counts(), self.shown_claims(), Vec::from_iter(self.passes_at_faults())].concat()
     }
 
     /// The faults that have acted, and the operations that have succeeded.

@@ -136,6 +136,21 @@ impl Sim {
         self.storms.borrow().spared.clone().unwrap_or_else(|| Rc::new(|_| false))
     }
 
+    /// When the faults will begin that the storm has fixed times for. Those after a moment that it waits for have none.
+    pub fn times_of_coming_faults(&self) -> Vec<std::time::Duration> {
+        let storms = self.storms.borrow();
+        let mut times = Vec::new();
+
+        for (step, time) in storms.steps.iter().zip(&storms.times).filter(|(_, time)| **time >= self.now()) {
+            match step {
+                Planned::Moment(moment) if moment.is_waited_for() => break,
+                Planned::Act(act) if act.kind.is_fault() => times.push(*time),
+                _ => {}
+            }
+        }
+        times
+    }
+
     /// The steps that the seed has drawn so far.
     pub fn drawn_steps(&self) -> Vec<Planned> {
         let storms = self.storms.borrow();

@@ -119,6 +119,8 @@ pub struct Summary {
     covered: Covered,
     /// By the kind of fault: the longest stall in milliseconds, and its seed.
     stalls: BTreeMap<String, (u64, Seed)>,
+    /// The runs whose failure also shows without their faults.
+    excused: u64,
     /// The seeds that were left out.
     skipped: u64,
     /// Whether a hunt has passed without any fault.
@@ -148,6 +150,7 @@ impl Summary {
         }
 
         self.runs += 1;
+        self.excused += u64::from(record.is_excused);
         if record.verdict > Verdict::Vacuous {
             self.covered.add_failed(&record.covered);
         } else {

@@ -35,6 +35,9 @@ pub struct Record {
     /// Whether only a server has failed that the user depends on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_dependency: bool,
+    /// Whether its failure also shows without its faults. It is then vacuous, and has no signature.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_excused: bool,
     pub storms: StormTally,
     /// By kind: how many faults were injected, and how many have acted. Storms of hosts and pods count theirs in `covered`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -126,7 +126,8 @@ impl Summary {
     /// The last line of a summary of programs.
     pub fn headline(&self, scenario: &str) -> String {
         let caveat = if self.is_fault_free { ", but no fault was injected" } else { "" };
-        format!("{}: {}, {} failed{caveat}", visible_line(scenario), runs(self.runs), self.failed())
+        let excused = if self.excused > 0 { format!(", {} excused", self.excused) } else { String::new() };
+        format!("{}: {}, {} failed{excused}{caveat}", visible_line(scenario), runs(self.runs), self.failed())
     }
 
     /// What the formats for CI show beside the verdicts.
@@ -153,6 +154,7 @@ impl Summary {
         if self.failed() == 0 {
             lines.extend(labelled("covered", self.covered.shown_claims()));
         }
+        lines.extend(labelled("covered", self.covered.passes_at_faults()));
         lines.extend(self.self_test());
         lines
     }

@@ -62,7 +62,7 @@ impl Wait {
 
 impl Play<'_> {
     /// Only a try relies on earlier runs. A storm and a plan must have the same verdict alone.
-    pub fn learn_troubles(&self, order: &Order) {
+    pub(super) fn learn_troubles(&self, order: &Order) {
         if order.small.is_some() {
             self.lasting_troubles.replace(order.lasting_troubles.clone());
         }

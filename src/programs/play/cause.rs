@@ -42,7 +42,9 @@ impl Play<'_> {
         let is_of_dependency = self.scenario.are_all_dependencies(&failure.services());
 
         let Evidence::Finding(finding) = &failure.evidence else { return failure };
-        let has_had_fault = !sim.reporter().past_faults().is_empty();
+        // A control makes the same restarts as the run with the faults.
+        let tests = self.stage.tests.get();
+        let has_had_fault = !sim.reporter().past_faults().is_empty() || tests.is_some_and(|tests| tests.is_control());
         if !self.scenario.is_application() || failure.kind != FailureKind::Stuck || !has_had_fault {
             return failure;
         }
@@ -60,6 +62,9 @@ impl Play<'_> {
         self.set_diagnosing(true);
         let cured = suspects.iter().take(MOST_TRIALS).find(is_cured);
         self.set_diagnosing(false);
+        if let Some(tests) = tests {
+            tests.cured_by.replace(cured.map(|suspect| suspect.service.into()));
+        }
 
         if is_of_dependency && cured.is_none() {
             return failure.at(at);

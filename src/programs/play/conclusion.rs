@@ -64,6 +64,10 @@ impl Play<'_> {
             answer.trace_hash.clear();
         }
 
+        let tests = self.stage.tests.get();
+        let excuse = tests.and_then(|tests| tests.excuse.take());
+        let mut is_excused = false;
+
         let (verdict, mut message) = match (answer.failure_kind(), &answer.failure) {
             (_, Some((_, message))) if has_harness_panicked => (Verdict::Crash, message.clone()),
             (Some(FailureKind::Crash), Some((at, message))) => {
@@ -72,10 +76,14 @@ impl Play<'_> {
             (Some(kind), Some((_, message))) => (kind.into(), message.trim_start_matches(MISTAKE).into()),
             _ => {
                 evidence::complete(&mut answer, self.scenario, has_history);
-                match (self.why_vacuous(order, &mut answer), loss) {
-                    (Some(why), _) => (Verdict::Vacuous, why),
-                    (None, Some(loss)) => (Verdict::DataLoss, loss),
-                    (None, None) => (Verdict::Pass, String::new()),
+                match (self.why_vacuous(order, &mut answer, excuse.is_some()), loss, excuse) {
+                    (Some(why), ..) => (Verdict::Vacuous, why),
+                    (None, Some(loss), _) => (Verdict::DataLoss, loss),
+                    (None, None, Some(excuse)) => {
+                        is_excused = true;
+                        (Verdict::Vacuous, excuse)
+                    }
+                    (None, None, None) => (Verdict::Pass, String::new()),
                 }
             }
         };
@@ -90,7 +98,9 @@ impl Play<'_> {
         let log = if verdict <= Verdict::DataLoss { Vec::new() } else { self.log.borrow().lines() };
         let mut outcome =
             Outcome { log, booted: self.booted, answer, outages, ..Outcome::without_run(seed, verdict, message) };
-        outcome.test_failure = self.test_failure.take();
+        outcome.is_excused = is_excused;
+        outcome.suspicion = self.suspicion.take();
+        outcome.observed = tests.filter(|tests| tests.is_control()).map(|tests| tests.observed());
         outcome.lasting_troubles = self.lasting_troubles.take();
         outcome.is_of_dependency = self.is_failure_of_dependency(&outcome);
         outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
@@ -149,12 +159,12 @@ impl Play<'_> {
         lines.join("\n  ")
     }
 
-    fn why_vacuous(&self, order: &Order, answer: &mut Answer) -> Option<String> {
+    fn why_vacuous(&self, order: &Order, answer: &mut Answer, has_excuse: bool) -> Option<String> {
         if let Some(why) = self.stage.failed_commands.borrow().first() {
             return Some(masked(why).into());
         }
 
         let why_idle = order.must_act.judge(answer);
-        why_idle.or_else(|| answer.covered().missing().into_iter().next().filter(|_| self.is_only_run))
+        why_idle.or_else(|| answer.covered().missing().into_iter().next().filter(|_| self.is_only_run && !has_excuse))
     }
 }

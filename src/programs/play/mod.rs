@@ -32,7 +32,7 @@ use crate::scenario::Scenario;
 use crate::stage::{FreshDisks, Stage, kernel};
 use crate::worker::{Boot, Order};
 use crate::workload::templates::{self, Command, Schedule};
-use crate::workload::{self, TestFailure, Workload};
+use crate::workload::{self, Suspicion, Workload};
 
 /// So many consecutive seeds share a boot.
 const SEEDS_PER_BOOT: u64 = 16;
@@ -76,7 +76,7 @@ pub struct Play<'s> {
     fresh_disks: RefCell<Option<FreshDisks>>,
     calm: Calm,
     /// If the team's tests have ended the run.
-    test_failure: RefCell<Option<TestFailure>>,
+    suspicion: RefCell<Option<Suspicion>>,
     /// What has stayed wrong for the whole of `ready_within`, in this run or in an earlier one.
     lasting_troubles: RefCell<BTreeSet<String>>,
     /// The time of the deletion or the crash that has failed the run.
@@ -116,7 +116,7 @@ impl<'s> Play<'s> {
             is_only_run: boot.alone.as_ref().is_some_and(|outputs| outputs.is_only_run),
             fresh_disks: RefCell::default(),
             calm: Calm::default(),
-            test_failure: RefCell::default(),
+            suspicion: RefCell::default(),
             lasting_troubles: RefCell::default(),
             harm_at: Cell::new(None),
         }
@@ -230,7 +230,6 @@ impl<'s> Play<'s> {
     pub fn run(&mut self, order: &Order, checkpoint: Checkpoint<'_>) -> Result<(), Panic> {
         let mut lesser_failures = Vec::new();
         self.session.keep_listeners(order.variation.is_some(), order.small.is_some());
-        self.learn_troubles(order);
         if !order.is_canary {
             self.fresh_disks.take();
         }
@@ -256,10 +255,7 @@ impl<'s> Play<'s> {
                 self.set_up();
             }
 
-            if let Some(tests) = self.stage.tests.get() {
-                tests.interrupt(&self.session.sim, &order.tests);
-            }
-
+            self.take_order(order);
             self.prepare_comparison();
             if self.scenario.control_plane.is_some() {
                 self.log.borrow_mut().operator_log = Some(OperatorLog::default());
@@ -318,23 +314,28 @@ impl<'s> Play<'s> {
         self.session.finish()?;
         catch_unwind(AssertUnwindSafe(|| {
             for (failure, workload) in lesser_failures {
-                self.report_late(failure, &workload, order);
+                self.report_late(failure, &workload);
             }
             self.check_stalls();
         }))
     }
 
-    fn report_late(&self, failure: Failure, workload: &Rc<dyn Workload>, order: &Order) {
+    /// Takes what other runs have shown. A try is forked from the run of another order, so it takes its own again.
+    pub fn take_order(&self, order: &Order) {
+        self.learn_troubles(order);
+        if let Some(tests) = self.stage.tests.get() {
+            tests.order.replace(order.tests.clone());
+        }
+    }
+
+    fn report_late(&self, failure: Failure, workload: &Rc<dyn Workload>) {
         let failure = self.with_cause(failure, Some(workload));
         let tests = self.stage.tests.get().filter(|tests| std::ptr::addr_eq(Rc::as_ptr(tests), Rc::as_ptr(workload)));
-        if tests.is_some_and(|tests| tests.excuse_leftovers(&order.tests)) {
-            return;
-        }
 
         // The report returns only for a known bug.
-        self.test_failure.replace(tests.and_then(|tests| tests.failure()));
+        self.suspicion.replace(tests.and_then(|tests| tests.suspicion(failure.kind)));
         self.session.sim.report(failure);
-        self.test_failure.take();
+        self.suspicion.take();
     }
 
     /// A cache that has kept a write would hide its loss.

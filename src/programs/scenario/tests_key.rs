@@ -42,6 +42,9 @@ pub(crate) struct Tests {
     /// The time in which it must pass again once no fault is in force. Default: 2m.
     #[serde(default, skip_serializing_if = "is_default")]
     within: Option<Span>,
+    /// Patterns of tests that may meet an error during a fault, and may never get a wrong answer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub always_right: Vec<String>,
 }
 
 impl Tests {

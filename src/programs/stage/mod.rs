@@ -264,7 +264,7 @@ impl Stage {
         }
 
         if let Some(tests) = self.tests.get().filter(|_| act.kind.is_fault()) {
-            tests.note_fault();
+            tests.note_fault(sim, act);
         }
 
         // A client can exit within milliseconds of this fault, long before the next look at the containers.

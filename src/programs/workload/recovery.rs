@@ -18,7 +18,7 @@ use super::{EndOfLoad, host_name};
 use crate::stage::Stage;
 
 /// The time between two looks at the commands and the containers.
-const POLL_PERIOD: Duration = Duration::from_secs(1);
+pub const POLL_PERIOD: Duration = Duration::from_secs(1);
 /// A client follows a stall for this long beyond `within`, so that the data of a late system is judged too.
 const OVERTIME: Duration = Duration::from_secs(60);
 
@@ -121,7 +121,7 @@ impl Recovery {
     }
 
     /// The time since which nothing has hindered the system, as seen at `time`.
-    fn calm_since(&self, time: SimTime) -> SimTime {
+    pub fn calm_since(&self, time: SimTime) -> SimTime {
         let hindered_at = self.hindered_at.borrow().iter().copied().rfind(|at| *at <= time);
         self.end_of_faults(time).max(hindered_at.unwrap_or_default())
     }

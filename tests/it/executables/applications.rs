@@ -119,9 +119,58 @@ fn what_an_interrupted_test_leaves_is_excused_and_a_bug_beside_it_is_not() {
     // The database is down when the first run of the tests wants to clean up.
     let keys = [&tests("visit sign_up_and_leave junit"), "steps: [wait: 1500ms, terminate: {target: db, for: 3s}]"];
 
-    let told = shop("", &keys).exits(0, "hunt s.yaml --seeds 0..3 --jobs 2");
-    assert_has(&told, &["the test `sign_up_and_leave` fails on what an interrupted run has left behind"]);
+    let place = shop("", &keys);
+    let excuse = "the test `sign_up_and_leave` fails in the same way without any fault";
+    assert_has(&place.exits(13, "run s.yaml"), &["the run is excused", excuse]);
+    assert_has(&place.exits(13, "hunt s.yaml --seeds 0..2"), &[excuse, "2 runs, 0 failed, 2 excused"]);
     assert_has(&shop("never-reconnects", &keys).exits(11, "run s.yaml"), &["`web` has stopped working"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn the_time_of_the_tests_counts_from_the_end_of_the_last_fault() {
+    for (within, code) in [("within: 10s", 11), ("within: 40s", 0)] {
+        let place = shop("breaks-circuit", &[&tests("visit").replace("within: 10s", within), RESTART]);
+        let scenario = place.read("s.yaml").replace("for: 5s", "for: 40s");
+        place.with("s.yaml", &scenario).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_success_in_place_of_a_refusal_fails_unless_an_error_of_its_test_explains_it() {
+    let keys = [&tests("visit refuse_guest junit"), RESTART];
+    assert_has(&shop("", &keys).exits(0, "run s.yaml"), &["of the tests met a fault"]);
+    assert_has(&shop("fails-open", &keys).exits(10, "run s.yaml"), &["`GET /salaries` got 200, and gets 403"]);
+
+    // The database is down only for the deletion in the first pass.
+    let keys = [&tests("forget_user junit"), "steps: [wait: 1200ms, kill: {target: db, restart_after: 1400ms}]"];
+    assert_has(&shop("", &keys).exits(0, "run s.yaml"), &["1 wrong answer explained by a control"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn any_other_wrong_answer_is_shown_and_fails_only_a_chosen_test() {
+    let plain = tests("read_count junit");
+    let chosen = plain.replace("within:", "always_right: [read_*], within:");
+
+    let told = shop("guesses", &[&plain, RESTART]).exits(0, "run s.yaml");
+    assert_has(&told, &["a wrong answer under faults: the test `read_count` failed"]);
+    let told = shop("guesses", &[&chosen, RESTART]).exits(10, "run s.yaml");
+    assert_has(&told, &["the test `read_count` gets a wrong answer"]);
+
+    shop("", &[&chosen, RESTART]).exits(0, "run s.yaml");
+    assert_has(&shop("", &[&chosen.replace("read_*", "raed_*")]).exits(2, "run s.yaml"), &["matches no test"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn any_error_may_end_a_service_that_has_lost_its_peer_but_no_programming_error() {
+    // The second service is the child of a shell.
+    for start in ["python3 /app/shop.py", "sh -c 'python3 /app/shop.py $$@; exit $$?' sh"] {
+        for (bugs, code, words) in [("gives-up", 0, "while a peer was down"), ("gives-up divides", 15, "ZeroDivision")]
+        {
+            let place = shop(bugs, &[RESTART]);
+            let compose = place.read("compose.yaml").replace("python3 /app/shop.py", start);
+            assert_has(&place.with("compose.yaml", &compose).exits(code, "run s.yaml"), &[words]);
+        }
+    }
 }
 
 #[cfg_attr(feature = "all-tests", test)]
@@ -143,7 +192,7 @@ fn a_service_that_dies_with_its_peer_is_reported_and_fails_on_request() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn an_enumeration_finds_a_write_that_a_retry_applies_twice() {
-    let keys = [NOTES, "storm: {}"];
+    let keys = [NOTES, "storm: {}", "may_lose: [db]"];
     shop("", &keys).exits(0, "enumerate s.yaml");
     assert_has(&shop("retries", &keys).exits(10, "enumerate s.yaml"), &["has keys twice", "call to db"]);
 }

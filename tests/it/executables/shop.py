@@ -16,6 +16,7 @@ database = socket.gethostbyname("db") if "caches-address" in BUGS else "db"
 first_connection = socket.create_connection((database, 6379), TIMEOUT_SECONDS)
 calls = itertools.count()
 leaked: list[socket.socket] = []
+outages: list[float] = []
 
 
 def ask(connection: socket.socket, command: str) -> str:
@@ -44,12 +45,43 @@ def call(command: str) -> str:
         return call_once(command)
 
 
+def call_or(command: str, default: str) -> str:
+    try:
+        return call(command)
+    except OSError:
+        return default
+
+
+def count_visit() -> str:
+    """With a slow circuit breaker, one error stops the calls for 25 s."""
+    if outages and time.monotonic() < outages[-1] + 25 and "breaks-circuit" in BUGS:
+        raise ConnectionError("the circuit is open")
+    try:
+        return call_or("INCR visits", "none") if "guesses" in BUGS else call("INCR visits")
+    except OSError:
+        outages.append(time.monotonic())
+        raise
+
+
 def leak_after_outage() -> None:
     first_connection.settimeout(None)
     first_connection.recv(1)
     time.sleep(2)
     for _ in range(30):
         leaked.append(socket.create_connection((database, 6379)))
+
+
+class PoolIsClosed(Exception):
+    pass
+
+
+def give_up_with_database() -> None:
+    """The main thread ends with an error that names no network."""
+    first_connection.settimeout(None)
+    first_connection.recv(1)
+    if "divides" in BUGS:
+        print(1 // len(outages))
+    raise PoolIsClosed("all members are away")
 
 
 def exit_with_database() -> None:
@@ -75,7 +107,11 @@ class Shop(BaseHTTPRequestHandler):
         if self.path == "/":
             self.answer(200, '<a href="/visits">visits</a>')
         elif self.path == "/visits":
-            self.answer(200, call("INCR visits"))
+            self.answer(200, count_visit())
+        elif self.path == "/salaries":
+            command = "SISMEMBER admins guest"
+            is_admin = call_or(command, ":1") if "fails-open" in BUGS else call(command)
+            self.answer(200 if is_admin == ":1" else 403)
         else:
             value = call(f"GET {self.path}")
             self.answer(404 if value == "$-1" else 200, value)
@@ -100,4 +136,8 @@ if "leaks" in BUGS:
     threading.Thread(target=leak_after_outage, daemon=True).start()
 if "exits" in BUGS:
     threading.Thread(target=exit_with_database, daemon=True).start()
-HTTPServer(("0.0.0.0", 80), Shop).serve_forever()
+server = HTTPServer(("0.0.0.0", 80), Shop)
+if "gives-up" in BUGS:
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    give_up_with_database()
+server.serve_forever()

@@ -1,5 +1,6 @@
 """The API tests of shop.py. Its arguments name the tests to run. With the argument `junit`, it writes a report."""
 
+import contextlib
 import sys
 import time
 from http.client import HTTPConnection
@@ -13,6 +14,26 @@ def status_of(method: str, path: str) -> int:
 
 def visit() -> None:
     assert status_of("GET", "/visits") == 200
+
+
+def read_count() -> None:
+    connection = HTTPConnection("localhost", 8080, timeout=3)
+    connection.request("GET", "/visits")
+    assert connection.getresponse().read() != b"none", "no count"
+
+
+def refuse_guest() -> None:
+    assert status_of("GET", "/salaries") == 403
+
+
+def forget_user() -> None:
+    """It does not look at the answer to its deletion, so a user that is still there is no bug."""
+    status_of("POST", "/users/eve")
+    time.sleep(1)
+    with contextlib.suppress(OSError):
+        status_of("DELETE", "/users/eve")
+    time.sleep(2)
+    assert status_of("GET", "/users/eve") == 404
 
 
 def sign_up() -> None:
@@ -38,7 +59,7 @@ def add() -> None:
 
 cases = ""
 has_failed = False
-for test in (visit, sign_up, sign_up_and_leave, find_missing_note, add):
+for test in (visit, read_count, refuse_guest, forget_user, sign_up, sign_up_and_leave, find_missing_note, add):
     if test.__name__ not in sys.argv:
         continue
 

@@ -1,60 +1,101 @@
-//! Starts the test command, and collects its results.
+//! Starts the test command, and collects what one pass of it has shown.
 
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_kernel::Exit;
 use stormglass_kernel::ending::{ChildCrashes, plain};
+use stormglass_kernel::inspect::Inspector;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::{Client, mistake};
 
+use super::control::Interruptions;
 use super::gateway::TestGateway;
-use super::results::{Results, cases_in};
+use super::results::{Case, Results, cases_in};
+use super::words::plain_words_of;
 use crate::runner::SLICE;
-use crate::scenario::Tests;
-use crate::stage::{Place, Stage};
+use crate::scenario::{TEST_RUNNER, Tests};
+use crate::stage::{Place, Stage, kernel};
 
-/// With this option, pytest names its tests. A `--junitxml` of the user's own replaces it.
-const PYTEST: [&str; 2] = ["PYTEST_ADDOPTS", "--junitxml=/tmp/stormglass-junit.xml"];
+/// Options for the usual tools, each after its variable. An option of the user's own replaces it. Pytest then names its
+/// tests, and Go repeats no result from its cache.
+const OPTIONS: [[&str; 2]; 2] = [["PYTEST_ADDOPTS", "--junitxml=/tmp/stormglass-junit.xml"], ["GOFLAGS", "-count=1"]];
+/// A service that logs random words must not fill the memory.
+const MOST_LOGGED_WORDS: usize = 10_000;
+
+/// The words that the team's services log, each with its service. None while no pass runs.
+type Logged = Rc<RefCell<Option<BTreeSet<String>>>>;
 
 pub struct Command {
     place: Place,
     words: Vec<String>,
-    pub gateway: Rc<TestGateway>,
+    gateway: Rc<TestGateway>,
+    logged: Logged,
+    /// The XML files that it has not written, each with the time of its last change.
+    old_files: BTreeMap<String, Duration>,
 }
 
-/// One run of the command.
+/// One pass of the command.
 pub struct Running {
     client: Client<Exit>,
     capture: Rc<Capture>,
+    began: Duration,
     ends_by: Duration,
 }
 
+fn xml_files(inspector: &dyn Inspector) -> BTreeMap<String, Duration> {
+    let paths = inspector.files_on_disks().into_iter().map(|(path, _)| path).filter(|path| path.ends_with(".xml"));
+    paths.filter_map(|path| Some((path.clone(), inspector.changed_at(&path).ok()?))).collect()
+}
+
+fn follow_logs(stage: &Rc<Stage>, sim: &Sim) -> Logged {
+    let logged = Logged::default();
+    let shared = logged.clone();
+    let stage = stage.clone();
+    let world = sim.lab().world.clone();
+
+    kernel(sim).watch_output(move |host, line| {
+        let mut logged = shared.borrow_mut();
+        let Some(words) = logged.as_mut().filter(|words| words.len() < MOST_LOGGED_WORDS) else { return };
+
+        let host = world.host_name(host);
+        let service = stage.scenario.deployment.service_of(&host).unwrap_or(&host);
+        if host != TEST_RUNNER && !stage.scenario.is_dependency(service) {
+            words.extend(plain_words_of(line).map(|word| format!("{service} logs {word}")));
+        }
+    });
+    logged
+}
+
 impl Command {
-    pub fn new(stage: &Stage, sim: &Sim, tests: &Tests) -> Self {
+    pub fn new(stage: &Rc<Stage>, sim: &Sim, tests: &Tests) -> Self {
         let gateway = Rc::new(TestGateway::new(sim, &stage.scenario));
         let mut place = stage.place_of_tests(sim, tests, gateway.clone());
 
-        let [variable, option] = PYTEST;
-        let options = place.settings.environment.entry(variable.into()).or_default();
-        *options = format!("{option} {options}").trim_end().into();
+        for [variable, option] in OPTIONS {
+            let options = place.settings.environment.entry(variable.into()).or_default();
+            *options = format!("{option} {options}").trim_end().into();
+        }
 
         let words = place.words(sim, &tests.command).unwrap_or_else(|why| mistake(&format!("tests: {why}")));
-        Self { place, words, gateway }
+        let old_files = xml_files(&*place.inspector(sim));
+        Self { place, words, gateway, logged: follow_logs(stage, sim), old_files }
     }
 
-    /// After `most_messages`, its connections fail. It is killed after `time_limit`.
-    pub fn start(&self, sim: &Sim, time_limit: Duration, most_messages: Option<u64>) -> Option<Running> {
-        self.gateway.sent.set(0);
-        self.gateway.most.set(most_messages);
+    /// The pass is killed after `time_limit`.
+    pub fn start(&self, sim: &Sim, time_limit: Duration, interruptions: Option<Interruptions>) -> Option<Running> {
+        self.gateway.begin_pass(interruptions);
+        self.logged.replace(Some(BTreeSet::new()));
 
         // A test may crash in any way during a fault.
         let capture = Rc::new(Capture { child_crashes: ChildCrashes::Excused, ..Capture::default() });
         let place =
             Place { host: self.place.host.clone(), settings: Settings { init: false, ..self.place.settings.clone() } };
         let client = place.start(sim, self.words.clone(), &capture).ok()?;
-        Some(Running { client, capture, ends_by: sim.now() + time_limit })
+        Some(Running { client, capture, began: sim.now(), ends_by: sim.now() + time_limit })
     }
 
     /// None while it runs, and has time left.
@@ -66,31 +107,48 @@ impl Command {
 
         // That also ends what it has left in the background.
         sim.lab().world.kill(running.client.process());
-        let output = Vec::from_iter(running.capture.both.text().lines().map(plain)).join("\n");
-        let mut results = Results { exit, output, ..Results::default() };
 
-        // Each report is emptied, so that the next run cannot pass by it.
-        let inspector = self.place.inspector(sim);
-        for (path, _) in inspector.files_on_disks().iter().filter(|(path, _)| path.ends_with(".xml")) {
-            let cases = cases_in(&String::from_utf8_lossy(&inspector.read(path).unwrap_or_default()));
-            if !cases.is_empty() && inspector.truncate(path, 0).is_ok() {
-                results.cases.extend(cases);
-            }
-        }
-        Some(results)
+        let contacts = kernel(sim).contacts_of(sim.machine(&self.place.host).0);
+        let mut own_contacts = contacts.iter().filter(|contact| contact.process == running.client.process());
+        Some(Results {
+            began: running.began,
+            ended: sim.now(),
+            exit,
+            output: Vec::from_iter(running.capture.both.text().lines().map(plain)).join("\n"),
+            cases: self.take_reports(sim),
+            calls: self.gateway.end_pass(),
+            has_missed_peer: own_contacts.any(|contact| !contact.has_had_answer() && contact.first_failure().is_some()),
+            logged: self.logged.take().unwrap_or_default(),
+        })
     }
 
-    pub fn finish(&self, sim: &Sim, running: &Running) -> Results {
+    /// Each report is deleted, so that the next pass can neither pass by it nor add to it.
+    fn take_reports(&self, sim: &Sim) -> Vec<Case> {
+        let inspector = self.place.inspector(sim);
+        let mut cases = Vec::new();
+
+        for (path, changed_at) in xml_files(&*inspector) {
+            if self.old_files.get(&path) == Some(&changed_at) {
+                continue;
+            }
+
+            let own = cases_in(&String::from_utf8_lossy(&inspector.read(&path).unwrap_or_default()));
+            // A file that is mounted by itself cannot be deleted.
+            if !own.is_empty() && inspector.remove(&path).or_else(|_| inspector.truncate(&path, 0)).is_ok() {
+                cases.extend(own);
+            }
+        }
+        cases
+    }
+
+    /// Lets time pass until it has ended.
+    pub fn run(&self, sim: &Sim, time_limit: Duration, interruptions: Option<Interruptions>) -> Results {
+        let Some(running) = self.start(sim, time_limit, interruptions) else { return Results::default() };
         loop {
-            if let Some(results) = self.results_of(sim, running) {
+            if let Some(results) = self.results_of(sim, &running) {
                 return results;
             }
             sim.run_for(SLICE);
         }
-    }
-
-    /// Lets time pass until it has ended.
-    pub fn run(&self, sim: &Sim, time_limit: Duration, most_messages: Option<u64>) -> Results {
-        self.start(sim, time_limit, most_messages).map(|running| self.finish(sim, &running)).unwrap_or_default()
     }
 }

@@ -1,6 +1,8 @@
 //! The network as a test command sees it. It reaches the published ports on `localhost`, as it does on the user's machine.
+//!
+//! The gateway also records the calls of each pass, and in a control it fails those that have failed under the faults.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -9,12 +11,24 @@ use stormglass_kernel::container::Gateway;
 use stormglass_kernel::linux::Kernel;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
+use stormglass_lab::rt::backend::SocketKey;
 use stormglass_lab::world::engine::World;
 
+use super::calls::{Answer, Call};
+use super::control::{Fate, Interruptions};
 use crate::Scenario;
 use crate::scenario::TEST_RUNNER;
 use crate::stage::kernel;
 use crate::workload::address_of;
+
+/// The calls of the present pass.
+#[derive(Default)]
+struct Traffic {
+    calls: Vec<Call>,
+    /// By connection: the place in `calls` of its latest call, and what becomes of that call.
+    latest: BTreeMap<SocketKey, (usize, Fate)>,
+    interruptions: Option<Interruptions>,
+}
 
 pub struct TestGateway {
     world: Rc<dyn World>,
@@ -24,10 +38,7 @@ pub struct TestGateway {
     published: BTreeMap<u16, (HostId, u16)>,
     /// The service that the tests name. A test that is made for its container expects its ports on `localhost`.
     service: Option<HostId>,
-    /// How many messages the present run of the command has sent.
-    pub sent: Cell<u64>,
-    /// No message leaves after so many.
-    pub most: Cell<Option<u64>>,
+    traffic: RefCell<Traffic>,
 }
 
 impl TestGateway {
@@ -45,9 +56,16 @@ impl TestGateway {
             runner: sim.machine(TEST_RUNNER).0,
             published,
             service: scenario.container_of_tests().map(|container| sim.machine(&container.host).0),
-            sent: Cell::new(0),
-            most: Cell::new(None),
+            traffic: RefCell::default(),
         }
+    }
+
+    pub fn begin_pass(&self, interruptions: Option<Interruptions>) {
+        self.traffic.replace(Traffic { interruptions, ..Traffic::default() });
+    }
+
+    pub fn end_pass(&self) -> Vec<Call> {
+        self.traffic.take().calls
     }
 
     fn has_listener(&self, host: HostId, port: u16) -> bool {
@@ -67,8 +85,42 @@ impl Gateway for TestGateway {
         Some(SocketAddr::new(address_of(&*self.world, host)?, port))
     }
 
-    fn lets_send(&self) -> bool {
-        self.sent.update(|sent| sent + 1);
-        self.most.get().is_none_or(|most| self.sent.get() <= most)
+    fn lets_send(&self, connection: SocketKey, bytes: &[u8]) -> bool {
+        let Traffic { calls, latest, interruptions } = &mut *self.traffic.borrow_mut();
+
+        if let Some((place, fate)) = latest.get(&connection)
+            && calls[*place].answer.is_none()
+        {
+            calls[*place].add(bytes);
+            return *fate != Fate::Refused;
+        }
+
+        let call = Call::begin(bytes, self.world.world_now().elapsed());
+        let fate = interruptions.as_mut().map_or(Fate::Served, |interruptions| interruptions.fate_of(&call));
+        latest.insert(connection, (calls.len(), fate));
+        calls.push(call);
+        fate != Fate::Refused
+    }
+
+    fn lets_receive(&self, connection: SocketKey, bytes: &mut [u8]) -> bool {
+        let Traffic { calls, latest, .. } = &mut *self.traffic.borrow_mut();
+        let Some((place, fate)) = latest.get(&connection) else { return true };
+        let call = &mut calls[*place];
+
+        // `100 Continue` is no answer yet.
+        if call.answer.is_some() || Answer::of(bytes) == Answer::Status(100) {
+            return true;
+        }
+
+        let is_let_in = match fate {
+            Fate::Served => true,
+            Fate::Fails(status) => Answer::replace_status(bytes, *status),
+            Fate::Refused | Fate::Unanswered => false,
+        };
+        if is_let_in {
+            call.answer = Some(Answer::of(bytes));
+            call.ended = Some(self.world.world_now().elapsed());
+        }
+        is_let_in
     }
 }

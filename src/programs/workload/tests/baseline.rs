@@ -1,0 +1,298 @@
+//! What two passes without faults have shown, and how a later pass differs from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_kernel::Exit;
+
+use super::calls::{Answer, Call};
+use super::results::{Ending, Results};
+use super::words::{Vocabulary, plain_words_of};
+
+/// The name of a test if the command names none.
+pub const WHOLE_COMMAND: &str = "";
+
+/// Why a test has not passed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TestFailure {
+    /// The same for each pass, also if its name has a fresh ID.
+    pub test: String,
+    /// As this pass has named it.
+    pub name: String,
+    pub why: String,
+    /// Otherwise it was skipped, or has not run, or has not ended.
+    pub has_run: bool,
+}
+
+/// An answer that is no error, and has another status than the same request gets without faults.
+pub struct OtherAnswer {
+    /// The place of its call in the pass.
+    pub place: usize,
+    pub title: String,
+    pub status: u16,
+    pub usual_status: u16,
+}
+
+impl OtherAnswer {
+    /// A success in place of a refusal lets somebody in, or shows what should not exist.
+    pub const fn opens_door(&self) -> bool {
+        matches!((self.status, self.usual_status), (200..300, 401 | 403 | 404))
+    }
+}
+
+/// How often the tests of one name have passed and failed in a pass.
+#[derive(Default, Clone, Copy)]
+struct Tally {
+    passed: usize,
+    failed: usize,
+}
+
+#[derive(Default)]
+pub struct Baseline {
+    lasting_names: BTreeSet<String>,
+    words_of_names: Vocabulary,
+    /// By test: the fewest passes and the most failures.
+    usual: BTreeMap<String, Tally>,
+    usual_exits: Vec<Exit>,
+    /// The words of the command's output, and those that the services have logged.
+    usual_words: BTreeSet<String>,
+    pub words_of_requests: Rc<Vocabulary>,
+    /// By request: its status each time, if that was the same in both passes.
+    usual_statuses: BTreeMap<String, Vec<Option<u16>>>,
+    usual_answers: BTreeSet<(String, Option<Answer>)>,
+    /// For each call of a pass: how long after the start of the command it began.
+    pub delays_of_calls: Vec<Duration>,
+}
+
+impl Baseline {
+    pub fn of(first: &Results, second: &Results) -> Self {
+        let passes = [first, second];
+        let [names, later_names] = passes.map(|pass| BTreeSet::from_iter(pass.cases.iter().map(|case| &*case.name)));
+        let [requests, later_requests] = passes.map(|pass| pass.calls.iter().map(|call| &*call.request));
+
+        let mut baseline = Self {
+            lasting_names: names.intersection(&later_names).map(ToString::to_string).collect(),
+            words_of_names: Vocabulary::of(names.into_iter(), later_names.into_iter()),
+            words_of_requests: Rc::new(Vocabulary::of(requests, later_requests)),
+            delays_of_calls: second.calls.iter().map(|call| call.began - second.began).collect(),
+            ..Self::default()
+        };
+
+        let [tallies, later_tallies] = passes.map(|pass| baseline.tallies_of(pass));
+        for test in tallies.keys().chain(later_tallies.keys()) {
+            let [one, other] = [&tallies, &later_tallies].map(|all| all.get(test).copied().unwrap_or_default());
+            let usual = Tally { passed: one.passed.min(other.passed), failed: one.failed.max(other.failed) };
+            baseline.usual.insert(test.clone(), usual);
+        }
+
+        let [mut statuses, later_statuses] = passes.map(|pass| baseline.statuses_of(pass));
+        statuses.retain(|request, own| later_statuses.get(request) == Some(own));
+        baseline.usual_statuses = statuses;
+
+        for pass in passes {
+            baseline.usual_exits.extend(pass.exit);
+            baseline.usual_words.extend(plain_words_of(&pass.output).map(String::from));
+            baseline.usual_words.extend(pass.logged.iter().cloned());
+            for call in &pass.calls {
+                baseline.usual_answers.insert((call.title(&baseline.words_of_requests), call.answer));
+            }
+        }
+        baseline
+    }
+
+    fn test_of(&self, name: &str) -> String {
+        if self.lasting_names.contains(name) { name.into() } else { self.words_of_names.loose_pattern_of(name) }
+    }
+
+    fn tallies_of(&self, results: &Results) -> BTreeMap<String, Tally> {
+        let mut tallies: BTreeMap<String, Tally> = BTreeMap::new();
+        for case in &results.cases {
+            let tally = tallies.entry(self.test_of(&case.name)).or_default();
+            tally.passed += usize::from(case.ending == Ending::Passed);
+            tally.failed += usize::from(matches!(case.ending, Ending::Failed(_)));
+        }
+        tallies
+    }
+
+    fn statuses_of(&self, results: &Results) -> BTreeMap<String, Vec<Option<u16>>> {
+        let mut statuses: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for call in &results.calls {
+            statuses.entry(self.words_of_requests.pattern_of(&call.request)).or_default().push(call.status());
+        }
+        statuses
+    }
+
+    /// How many tests must pass.
+    pub fn size(&self) -> usize {
+        self.usual.values().map(|tally| tally.passed).sum()
+    }
+
+    /// The tests that have passed in both passes.
+    pub fn required(&self) -> impl Iterator<Item = &String> {
+        self.usual.iter().filter(|(_, tally)| tally.passed > 0).map(|(test, _)| test)
+    }
+
+    /// The tests that have failed in one of the passes.
+    pub fn left_out(&self) -> Vec<&String> {
+        self.usual.iter().filter(|(_, tally)| tally.failed > 0).map(|(test, _)| test).collect()
+    }
+
+    /// The tests that have failed come first. A test that is skipped now has not passed either, since it may skip
+    /// without its database.
+    pub fn failures_in(&self, results: &Results) -> Vec<TestFailure> {
+        let of_command = || {
+            let name = results.failed_test_in_output().unwrap_or(WHOLE_COMMAND).into();
+            TestFailure { test: WHOLE_COMMAND.into(), name, why: results.ending(), has_run: results.exit.is_some() }
+        };
+        if results.cases.is_empty() && !results.has_succeeded() {
+            return vec![of_command()];
+        }
+
+        let tallies = self.tallies_of(results);
+        let mut failures = Vec::new();
+        for case in &results.cases {
+            let Ending::Failed(why) = &case.ending else { continue };
+            let test = self.test_of(&case.name);
+            if tallies[&test].failed > self.usual.get(&test).map_or(0, |usual| usual.failed) {
+                failures.push(TestFailure { test, name: case.name.clone(), why: why.clone(), has_run: true });
+            }
+        }
+
+        for (test, usual) in &self.usual {
+            let tally = tallies.get(test);
+            let is_listed = failures.iter().any(|failure| failure.test == *test);
+            if !is_listed && tally.map_or(0, |tally| tally.passed) < usual.passed {
+                let why = if tally.is_some() { "it is skipped" } else { "it has not run" };
+                failures.push(TestFailure { test: test.clone(), name: test.clone(), why: why.into(), has_run: false });
+            }
+        }
+
+        // A command may fail after its last test. A test that is left out explains only the exit that it had before.
+        let is_usual_exit = results.exit.is_some_and(|exit| self.usual_exits.contains(&exit));
+        let is_explained = !failures.is_empty() || results.has_failed_case() && is_usual_exit;
+        if !results.has_succeeded() && !is_explained {
+            failures.push(of_command());
+        }
+        failures
+    }
+
+    /// Whether a call has met an error. An answer that cannot be read is taken for one if it has an unusual length.
+    pub fn is_interrupted(&self, call: &Call) -> bool {
+        let is_usual = self.usual_answers.contains(&(call.title(&self.words_of_requests), call.answer));
+        !is_usual && (call.has_met_error() || call.status().is_none())
+    }
+
+    pub fn other_answers_in(&self, results: &Results) -> Vec<OtherAnswer> {
+        let statuses = self.statuses_of(results);
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        let mut others = Vec::new();
+
+        for (place, call) in results.calls.iter().enumerate() {
+            let request = self.words_of_requests.pattern_of(&call.request);
+            let Some(usual) = self.usual_statuses.get(&request) else { continue };
+
+            // A test that repeats a request waits for a change, so it fails only by a timeout.
+            if statuses[&request].len() > usual.len() {
+                continue;
+            }
+
+            let earlier = counts.entry(request).or_default();
+            let usual_status = usual[*earlier];
+            *earlier += 1;
+            if let Some((status, usual_status)) = call.status().zip(usual_status)
+                && status != usual_status
+                && !call.has_met_error()
+            {
+                others.push(OtherAnswer { place, title: call.title(&self.words_of_requests), status, usual_status });
+            }
+        }
+        others
+    }
+
+    /// All that is new in a failed pass, word by word: in its failures, its answers, and the logs of the services.
+    pub fn symptoms_of(&self, results: &Results, failures: &[TestFailure]) -> BTreeSet<String> {
+        let is_new = |word: &&str| !self.usual_words.contains(*word);
+        let mut symptoms = BTreeSet::from_iter(results.logged.difference(&self.usual_words).cloned());
+
+        for TestFailure { test, why, .. } in failures {
+            symptoms.insert(format!("{test} fails"));
+            if test == WHOLE_COMMAND {
+                symptoms.insert(why.clone());
+                symptoms.extend(plain_words_of(&results.output).filter(is_new).map(|word| format!("it prints {word}")));
+            } else {
+                symptoms.extend(plain_words_of(why).map(|word| format!("{test} says {word}")));
+            }
+        }
+
+        for call in &results.calls {
+            let title = call.title(&self.words_of_requests);
+            if !self.usual_answers.contains(&(title.clone(), call.answer)) {
+                symptoms.insert(format!("{title} gets {:?}", call.status()));
+            }
+        }
+        symptoms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(baseline: [&str; 2], later: &Results) -> String {
+        let [first, second] = baseline.map(Results::of_tests);
+        let failures = Baseline::of(&first, &second).failures_in(later);
+        Vec::from_iter(failures.iter().map(|failure| format!("<{}>", failure.name))).concat()
+    }
+
+    #[test]
+    fn a_test_that_is_left_out_hides_no_other() {
+        for (baseline, later, expected) in [
+            (["a b c", "!a b c"], "!a b c", ""),
+            (["a b c", "!a b c"], "!a !b c", "<b>"),
+            (["a b c", "!a b c"], "!a", "<b><c>"),
+            (["!a b[x1]", "!a b[y2]"], "!a !b[z3]", "<b[z3]>"),
+            (["!a[x1] b", "!a[y2] b"], "!a[z3] b", ""),
+            (["!a[x1] a[x2]", "!a[y1] a[y2]"], "!a[z1] !a[z2]", "<a[z1]><a[z2]>"),
+            (["!a b b", "!a b b"], "!a b !b", "<b>"),
+            (["!a b", "!a b"], "!a b !c", "<c>"),
+        ] {
+            assert_eq!(failed(baseline, &Results::of_tests(later)), expected, "{later}");
+        }
+    }
+
+    #[test]
+    fn a_test_that_is_left_out_explains_only_its_usual_exit() {
+        let later = Results { exit: Some(Exit::Code(99)), ..Results::of_tests("!a b") };
+        assert_eq!(failed(["!a b", "!a b"], &later), "<>");
+    }
+
+    #[test]
+    fn a_test_that_skips_itself_after_the_faults_has_not_passed() {
+        let mut later = Results::of_tests("a");
+        later.cases[0].ending = Ending::Skipped;
+        assert_eq!(failed(["a", "a"], &later), "<a>");
+    }
+
+    /// Each call is a path and its status.
+    fn calling(calls: &[(&str, u16)]) -> Results {
+        let call = |(path, status): &(&str, u16)| {
+            let mut call = Call::begin(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes(), Duration::ZERO);
+            call.answer = Some(Answer::Status(*status));
+            call
+        };
+        Results { calls: calls.iter().map(call).collect(), ..Results::default() }
+    }
+
+    #[test]
+    fn only_a_success_in_place_of_a_refusal_opens_a_door() {
+        let usual = calling(&[("/admin", 403), ("/job", 200), ("/job", 404)]);
+        let baseline = Baseline::of(&usual, &usual);
+        let opens = |calls| baseline.other_answers_in(&calling(calls)).iter().any(OtherAnswer::opens_door);
+
+        assert!(opens(&[("/admin", 200)]));
+        assert!(opens(&[("/job", 200), ("/job", 200)]));
+        assert!(!opens(&[("/admin", 503), ("/job", 404)]));
+        assert!(!opens(&[("/job", 200), ("/job", 200), ("/job", 200)]), "the test polls");
+    }
+}

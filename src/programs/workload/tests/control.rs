@@ -1,0 +1,214 @@
+//! One control decides blame: the same run, with the same passes and restarts, but without the faults.
+//!
+//! A fault can interrupt a test before it cleans up, and a suite can run into a limit by itself. So in the control, each
+//! request fails that has failed under the faults. What goes wrong there in the same way is no proof of a bug.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::baseline::Baseline;
+use super::calls::Call;
+use super::standing::Pass;
+use super::words::Vocabulary;
+
+/// What becomes of a request in a control.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    Served,
+    /// It does not reach the service.
+    Refused,
+    /// The service carries it out, and the answer is lost.
+    Unanswered,
+    /// The service carries it out, and the test gets this status.
+    Fails(u16),
+}
+
+/// The fates of the requests of one pass.
+pub struct Interruptions {
+    vocabulary: Rc<Vocabulary>,
+    /// Each after the title of its request.
+    fates: Vec<(String, Fate)>,
+    of_unlisted: Fate,
+}
+
+impl Interruptions {
+    pub fn of_every_request() -> Self {
+        Self { vocabulary: Rc::default(), fates: Vec::new(), of_unlisted: Fate::Refused }
+    }
+
+    pub fn fate_of(&mut self, call: &Call) -> Fate {
+        let title = call.title(&self.vocabulary);
+        let place = self.fates.iter().position(|(own, _)| *own == title);
+        place.map_or(self.of_unlisted, |place| self.fates.remove(place).1)
+    }
+}
+
+/// A pass that a control repeats.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Repetition {
+    /// From the start of the load.
+    pub start: Duration,
+    fates: Vec<(String, Fate)>,
+    /// Of the requests that were never sent under the faults.
+    of_unlisted: Fate,
+}
+
+impl Repetition {
+    /// `has_wrong_answer` says that the control is to decide about the answers of this very pass.
+    pub fn of(pass: &Pass, has_wrong_answer: bool, baseline: &Baseline, start_of_load: Duration) -> Self {
+        let results = &pass.results;
+        let fate_of = |call: &Call| match call.status() {
+            _ if !baseline.is_interrupted(call) => Fate::Served,
+            Some(status) => Fate::Fails(status),
+            None => Fate::Unanswered,
+        };
+        let fates = results.calls.iter().map(|call| (call.title(&baseline.words_of_requests), fate_of(call)));
+
+        // A test that stops at a wrong answer skips its clean-up too. But to refuse its further requests would make it
+        // fail in the control, and so explain that answer.
+        let was_cut_off = results.has_missed_peer || results.exit.is_none();
+        let has_stopped = !pass.failures.is_empty() && !has_wrong_answer;
+        let of_unlisted = if was_cut_off || has_stopped { Fate::Refused } else { Fate::Served };
+        Self { start: results.began - start_of_load, fates: fates.collect(), of_unlisted }
+    }
+
+    pub fn interruptions(&self, baseline: &Baseline) -> Interruptions {
+        let vocabulary = baseline.words_of_requests.clone();
+        Interruptions { vocabulary, fates: self.fates.clone(), of_unlisted: self.of_unlisted }
+    }
+}
+
+/// From the start of the load: when a control begins to judge its passes, its deadline, and the time of its last pass.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Judged {
+    pub from: Duration,
+    pub deadline: Duration,
+    pub end: Duration,
+}
+
+/// The passes of a run without faults.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Control {
+    pub repetitions: Vec<Repetition>,
+    /// None if it ends with those.
+    pub judged: Option<Judged>,
+}
+
+impl Control {
+    /// Nobody knows whether a service has carried out a request that has failed. So a control comes in both forms.
+    pub fn forms(&self) -> Vec<Self> {
+        let mut refusing = self.clone();
+        let mut differs = false;
+
+        for (_, fate) in refusing.repetitions.iter_mut().flat_map(|pass| &mut pass.fates) {
+            if *fate != Fate::Served {
+                *fate = Fate::Refused;
+                differs = true;
+            }
+        }
+        differs.then_some(refusing).into_iter().chain([self.clone()]).collect()
+    }
+}
+
+/// How a suite keeps failing.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+pub struct Symptoms {
+    /// The tests that have failed in its last pass.
+    pub tests: BTreeSet<String>,
+    /// What its last two failed passes have both shown, which leaves fresh names out.
+    pub lasting: BTreeSet<String>,
+    /// What either has shown.
+    pub all: BTreeSet<String>,
+}
+
+impl Symptoms {
+    pub fn add(&mut self, symptom: String) {
+        self.lasting.insert(symptom.clone());
+        self.all.insert(symptom);
+    }
+
+    /// Whether controls have failed in the same way. Each of their two forms may explain some of the tests.
+    fn are_shown_by<'c>(&self, controls: impl Iterator<Item = &'c Self>) -> bool {
+        let mut tests = BTreeSet::new();
+        let mut shown = BTreeSet::new();
+
+        // If the same tests fail with an error that this run lacks, they fail for another reason.
+        for control in controls.filter(|control| control.tests != self.tests || control.lasting.is_subset(&self.all)) {
+            tests.extend(&control.tests);
+            shown.extend(&control.all);
+        }
+        self.tests.iter().all(|test| tests.contains(test)) && self.lasting.iter().all(|own| shown.contains(own))
+    }
+}
+
+/// A wrong answer that fails a run: the place of its pass, and its request or its test.
+pub type WrongAnswer = (usize, String);
+
+/// What the passes of a run or of a control have shown.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+pub struct Observed {
+    pub wrong_answers: BTreeSet<WrongAnswer>,
+    /// None if the suite has recovered.
+    pub symptoms: Option<Symptoms>,
+}
+
+/// The failure of a run, with the control that decides about it.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Suspicion {
+    pub observed: Observed,
+    pub control: Control,
+}
+
+/// What controls have shown of a run's failures.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+pub struct Excuses {
+    pub wrong_answers: BTreeSet<WrongAnswer>,
+    pub is_late_without_faults: bool,
+}
+
+impl Suspicion {
+    /// Adds what these controls excuse. Returns whether that covers the failure which the run has reported.
+    pub fn excuse(&self, controls: &[Observed], excuses: &mut Excuses) -> bool {
+        if let Some(symptoms) = &self.observed.symptoms {
+            let of_controls = controls.iter().filter_map(|control| control.symptoms.as_ref());
+            excuses.is_late_without_faults = symptoms.are_shown_by(of_controls);
+            return excuses.is_late_without_faults;
+        }
+
+        let is_shown = |wrong: &&WrongAnswer| controls.iter().any(|control| control.wrong_answers.contains(*wrong));
+        excuses.wrong_answers.extend(self.observed.wrong_answers.iter().filter(is_shown).cloned());
+        self.observed.wrong_answers.first().is_some_and(|first| excuses.wrong_answers.contains(first))
+    }
+}
+
+/// What an order asks of the tests.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+pub struct TestOrder {
+    pub control: Option<Control>,
+    pub excuses: Excuses,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The first word is the test.
+    fn symptoms(words: &str) -> Symptoms {
+        let all = BTreeSet::from_iter(words.split(' ').map(String::from));
+        Symptoms { tests: words.split(' ').take(1).map(String::from).collect(), lasting: all.clone(), all }
+    }
+
+    #[test]
+    fn a_control_excuses_only_the_same_failure() {
+        let is_excused = |own, control| symptoms(own).are_shown_by([symptoms(control)].iter());
+
+        assert!(is_excused("a 500 duplicate", "a 500 duplicate"));
+        assert!(!is_excused("a 500 locked", "a 500 duplicate"));
+        assert!(!is_excused("a 500", "a 500 duplicate"), "the bug is silent");
+        assert!(!is_excused("b 500 duplicate", "a 500 duplicate"));
+        assert!(!symptoms("a").are_shown_by([].iter()));
+    }
+}
