@@ -3,7 +3,7 @@
 use super::Sim;
 use super::tell::mistake;
 use crate::rt::backend::Files;
-use crate::world::disk::{DiskConfig, FileSystemKind};
+use crate::world::disk::{DiskConfig, DiskId, FileSystemKind};
 
 impl Sim {
     /// Sets the file system of every disk, which decides what a power loss can undo. The default is [`FileSystemKind::Posix`].
@@ -37,5 +37,16 @@ impl Sim {
             mistake(&format!("`{host}` has a disk at {at} already"));
         }
         self.with(host, |host| host.volumes.push(disk));
+    }
+
+    /// The hosts that mount a disk, whether or not their faults hit it.
+    pub(super) fn hosts_with(&self, disk: DiskId) -> Vec<String> {
+        let mut names = Vec::new();
+        for (name, host) in self.hosts.borrow().iter() {
+            if self.lab.disks.mounts(host.id).iter().any(|(_, mounted)| *mounted == disk) {
+                names.push(name.clone());
+            }
+        }
+        names
     }
 }

@@ -40,6 +40,8 @@ pub(super) struct Standing {
     open_aim: Option<(Aim, Placed<String>)>,
     /// Its place among the faults that the run has had.
     past: usize,
+    /// The faults that it has brought to other hosts. They end with it.
+    followers: Vec<usize>,
 }
 
 impl Fault<'_> {
@@ -108,10 +110,39 @@ impl Sim {
 
         let fault = PastFault { kind, text: aim.cause.step.clone(), from: self.lab.now(), until: SimTime::NEVER };
         let past = self.reporter.add_past_fault(fault);
-        self.standing
-            .borrow_mut()
-            .insert(number, Standing { origin, said: aim.cause.step.clone(), hosts, open_aim: None, past });
+
+        let followers = match hosts.first() {
+            Some(host) if aim.blocks == Some(Layer::Power) => self.cut_power_of_shared_volumes(host),
+            _ => Vec::new(),
+        };
+        let standing = Standing { origin, said: aim.cause.step.clone(), hosts, open_aim: None, past, followers };
+        self.standing.borrow_mut().insert(number, standing);
         Fault { sim: self, number }
+    }
+
+    /// A volume has one page cache, and no program can outlive the loss of what it has read there. So the other hosts
+    /// that mount it stop too, unless it has nothing to lose. Returns the faults that keep them down.
+    fn cut_power_of_shared_volumes(&self, name: &str) -> Vec<usize> {
+        // The step counts as one fault, however many hosts it stops.
+        let step = self.striking.take();
+        let mut followers = Vec::new();
+
+        // The volumes that it has for itself have lost their page cache already.
+        for disk in self.with(name, |host| host.volumes.clone()) {
+            if !self.lab.disks.has_unsynced_changes(disk) {
+                continue;
+            }
+
+            for other in self.hosts_with(disk) {
+                if !self.all_running(&other).is_empty() {
+                    followers.push(self.kill_silently(&other).number);
+                }
+            }
+            self.lab.disks.power_loss_of_disk(disk);
+        }
+
+        self.striking.set(step);
+        followers
     }
 
     fn inject<K: Kind>(&self, kind: &'static str, hosts: &[&str], fault: &K) -> Fault<'_> {
@@ -161,7 +192,7 @@ impl Sim {
 
     fn end(&self, number: usize) {
         let standing = self.standing.borrow_mut().remove(&number);
-        if let Some(Standing { origin, said, hosts, past, .. }) = standing {
+        if let Some(Standing { origin, said, hosts, past, followers, .. }) = standing {
             let began = self.reporter.end_past_fault(past, self.lab.now());
             self.timeline.fault_ends(self.lab.now(), &said, &hosts);
             self.tell("ends", said);
@@ -177,6 +208,10 @@ impl Sim {
                 self.acted.borrow_mut().entry(origin.kind).or_default().0 += 1;
             }
             self.add_effects(origin, acted);
+
+            for follower in followers {
+                self.end(follower);
+            }
         }
     }
 

@@ -99,9 +99,7 @@ impl Sim {
     }
 
     fn restart_hosts_with(&self, disk: DiskId) {
-        let names: Vec<String> = self.hosts.borrow().keys().cloned().collect();
-
-        for name in names.into_iter().filter(|name| self.with(name, |host| host.disks().contains(&disk))) {
+        for name in self.hosts_with(disk) {
             for process in self.all_running(&name) {
                 self.lab.world.kill(process);
             }

@@ -350,12 +350,29 @@ impl Disks {
         for id in disks {
             // Another host's page cache is its own; the model has one per disk, so a shared disk keeps it.
             let elsewhere = state.mounts.iter().any(|(other, m)| *other != host && m.iter().any(|m| m.disk == id));
-            if let Some(disk) = state.disk(id)
-                && !elsewhere
-                && let Some(count) = disk.crash_to((self.now)(), self.crash_state.get())
-            {
-                self.crash_states.update(|most| most.max(count));
+            if !elsewhere {
+                self.crash(&mut state, id);
             }
+        }
+    }
+
+    /// Whether a power loss now could undo anything on this disk.
+    pub(crate) fn has_unsynced_changes(&self, id: DiskId) -> bool {
+        self.with(id, |disk| disk.fs.has_unsynced_changes()).unwrap_or(false)
+    }
+
+    /// The power loss of one disk, for all hosts that share it. Their handles on it are gone.
+    pub(crate) fn power_loss_of_disk(&self, id: DiskId) {
+        let mut state = self.state.borrow_mut();
+        close_all(&mut state, (self.now)(), |owner| owner.disk == id);
+        self.crash(&mut state, id);
+    }
+
+    fn crash(&self, state: &mut State, id: DiskId) {
+        if let Some(disk) = state.disk(id)
+            && let Some(count) = disk.crash_to((self.now)(), self.crash_state.get())
+        {
+            self.crash_states.update(|most| most.max(count));
         }
     }
 

@@ -129,10 +129,15 @@ impl FileSystem {
         })
     }
 
+    /// Whether a crash now could undo anything.
+    pub(in crate::world::disk) fn has_unsynced_changes(&self) -> bool {
+        let is_unsynced = |inode: &Inode| self.file(*inode).is_ok_and(|file| !file.is_durable());
+        !self.pending.is_empty() || self.dirty.iter().any(is_unsynced)
+    }
+
     /// Whether a crash now could leave a state that ext4 would not.
     pub(in crate::world::disk) fn is_open_to_posix_losses(&self) -> bool {
-        let is_unsynced = |inode: &Inode| self.file(*inode).is_ok_and(|file| !file.is_durable());
-        self.kind == FileSystemKind::Posix && (!self.pending.is_empty() || self.dirty.iter().any(is_unsynced))
+        self.kind == FileSystemKind::Posix && self.has_unsynced_changes()
     }
 
     /// A sync of a file or a directory has succeeded. It began after the change `seq`.
