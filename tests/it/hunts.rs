@@ -45,6 +45,31 @@ fn parts_of_a_hunt_are_merged_into_what_one_would_have_found() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_failure_folder_refers_to_a_secret_and_copies_the_other_manifests() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let read = |name: &str| fs::read_to_string(format!("scenarios/{name}.yaml")).expect("a scenario");
+    let scenario = read("planted/planted-keys-in-log").replace("../manifests/jindo/", "");
+
+    for (name, text) in [
+        ("planted-keys-in-log", scenario.replace("[SecretExposed]", "[LostAckedWrite]")),
+        ("secret", read("manifests/jindo/secret")),
+        ("dataset-without-volume", read("manifests/jindo/dataset-without-volume")),
+    ] {
+        fs::write(dir.path().join(format!("{name}.yaml")), text).expect("room for a scenario");
+    }
+    let run = program().args(["run", "planted-keys-in-log.yaml", "--failures", "out"]).current_dir(&dir).output();
+
+    let mut entries = fs::read_dir(dir.path().join("out")).unwrap_or_else(|_| panic!("{run:?}")).flatten();
+    let folder = entries.find(|entry| entry.path().is_dir()).expect("a failure").path();
+    for file in fs::read_dir(&folder).expect("a folder").flatten() {
+        assert!(!fs::read_to_string(file.path()).expect("a text").contains("NeverRealKey"), "{file:?}");
+    }
+
+    // Only a plan that has replayed has a timeline.
+    assert!(["index.html", "dataset-without-volume.yaml"].iter().all(|name| folder.join(name).exists()));
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn a_failure_names_its_build_and_is_shrunk_from_inside_its_folder() {
     let printed = text(&stormglass(&["--version"]).stdout);
     let version = printed.trim_end();

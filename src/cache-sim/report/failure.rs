@@ -1,7 +1,7 @@
 //! A failure's folder: what is needed to see it again, on any machine that has this program.
 //!
 //! The plan stands in it as a plain scenario with the files that it names beside it, so that the folder can be moved, sent
-//! and kept. Writing is the caller's.
+//! and kept. A file whose text the plan lacks stays where it is. Writing is the caller's.
 
 use std::path::{Component, Path};
 
@@ -19,9 +19,10 @@ pub fn files(name: &str, plan: &Scenario, outcome: &Outcome, program: &str) -> V
     let mut spec = Spec { name: name.to_owned(), ..plan.spec.clone() };
     let mut files = Vec::new();
     for named in spec.files_mut() {
-        let inside = inside(named);
-        files.extend(plan.files.get(named.as_str()).map(|text| (inside.clone(), text.clone())));
-        *named = inside;
+        if let Some(text) = plan.files.get(named.as_str()) {
+            *named = inside(named);
+            files.push((named.clone(), text.clone()));
+        }
     }
     files.push((format!("{name}.yaml"), plan.text_with(&spec)));
     files.extend(reports(name, outcome, program));

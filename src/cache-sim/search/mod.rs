@@ -9,6 +9,7 @@ pub mod canary;
 pub mod children;
 pub mod moved;
 pub mod planted;
+mod private_files;
 pub mod results;
 pub(crate) mod shrink;
 pub mod source;

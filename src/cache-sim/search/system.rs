@@ -15,7 +15,7 @@ use super::moved::saved_as;
 use super::results::{FailOn, Logged};
 use super::shrink::PASSES;
 use super::warm::Warm;
-use super::{canary, program, source};
+use super::{canary, private_files, program, source};
 use crate::base::{Seed, SimTime, visible_line};
 use crate::deployment::kubernetes::quoted_error;
 use crate::driver::{
@@ -255,6 +255,8 @@ impl SystemUnderTest for Cache {
             };
         }
 
+        private_files::refer_to_them(&mut plan);
+
         let mut described = outcome.clone();
         if input.variation_text().is_some() {
             described.path = format!("{signature}.yaml");
@@ -268,6 +270,10 @@ impl SystemUnderTest for Cache {
             files: failure::files(signature, &plan, &described, &program()),
             has_timeline: true,
         }))
+    }
+
+    fn has_private_plan(&self, input: &Input) -> bool {
+        private_files::has_any(&self.scenarios[input.scenario])
     }
 
     fn replay(&self, plan: &Path, timeline: &Path) -> Option<Run<Outcome>> {

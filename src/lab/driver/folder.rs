@@ -99,6 +99,9 @@ impl Folders {
 
         let mut unrepeatable = None;
         let written = self.store.keep_as(signature, &kept.variant, seen, kept.steps, |folder| {
+            if system.has_private_plan(input) {
+                files::make_private_dir(folder)?;
+            }
             write_all(folder, &kept.files)?;
 
             if kept.has_timeline {

@@ -67,6 +67,11 @@ pub trait SystemUnderTest: Sync {
         signature: &str,
     ) -> io::Result<Option<FailureFiles>>;
 
+    /// Whether a run's plan repeats a file that not everybody may read. Its failure folder is then private too.
+    fn has_private_plan(&self, _input: &Input) -> bool {
+        false
+    }
+
     /// Runs a plan file, and writes its HTML report to `timeline`. None if the file cannot be read.
     fn replay(&self, plan: &Path, timeline: &Path) -> Option<Run<Self::Outcome>>;
 

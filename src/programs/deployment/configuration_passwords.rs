@@ -12,30 +12,37 @@ use super::yaml::{self, Content, Node};
 use super::{command_passwords, encodings, login_files};
 use crate::scenario::read_text;
 
-/// Of one mount, so many files are read, those nearest to its root first.
-const MOST_FILES: usize = 2000;
+/// These hold the history and the installed packages of a checkout. Their examples would mask many plain words.
+const FOLDERS_OF_TOOLS: [&str; 3] = [".git", "node_modules", "site-packages"];
 const LARGEST_FILE: u64 = 1 << 20;
 /// In a file with one of these extensions, a value without quotes is an expression.
 const SOURCE_CODE: &str = "c cc cpp cs ex exs go h java js jsx kt lua mjs php pl py rb rs scala ts tsx";
 
 /// The text files of a mount, each with its name.
-pub fn texts_below(root: &Path) -> Vec<(String, String)> {
-    let mut paths: Vec<PathBuf> = vec![root.into()];
-    let mut texts = Vec::new();
+pub fn texts_below(root: &Path) -> impl Iterator<Item = (String, String)> {
+    let mut files = Vec::new();
+    let mut left: Vec<PathBuf> = vec![root.into()];
 
-    for index in 0..MOST_FILES {
-        let Some(path) = paths.get(index).cloned() else { break };
+    while let Some(path) = left.pop() {
         if let Ok(entries) = std::fs::read_dir(&path) {
             let inner = BTreeSet::from_iter(entries.flatten().map(|entry| entry.path()));
-            paths.extend(inner.into_iter().filter(|inner| !inner.is_symlink() && !inner.ends_with(".git")));
+            left.extend(inner.into_iter().filter(|inner| !inner.is_symlink() && !is_of_tool(inner)));
         } else if path.metadata().is_ok_and(|status| status.is_file() && status.len() <= LARGEST_FILE) {
-            // A comment may have any encoding.
-            let lossy = || std::fs::read(&path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-            let text = read_text(&path).or_else(|_| lossy()).ok().filter(|text| !text.contains('\0'));
-            texts.extend(text.map(|text| (path.to_string_lossy().into_owned(), text)));
+            files.push(path);
         }
     }
-    texts
+    files.into_iter().filter_map(|path| Some((path.to_string_lossy().into_owned(), text_at(&path)?)))
+}
+
+fn is_of_tool(path: &Path) -> bool {
+    FOLDERS_OF_TOOLS.iter().any(|name| path.ends_with(name)) || path.join("CACHEDIR.TAG").exists()
+}
+
+/// None for a binary file.
+fn text_at(path: &Path) -> Option<String> {
+    // A comment may have any encoding.
+    let lossy = || std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    read_text(path).or_else(|_| lossy()).ok().filter(|text| !text.contains('\0'))
 }
 
 pub fn find(file_name: &str, text: &str) -> Vec<String> {
@@ -251,6 +258,21 @@ mod tests {
             assert_eq!(find("redis.conf", &format!("requirepass {password}")), [password]);
         }
         assert_eq!(find("my.cnf", "password = correct horse"), ["correct horse"]);
+    }
+
+    #[test]
+    fn a_large_mount_is_searched_to_its_end() {
+        let folder = tempfile::tempdir().unwrap();
+        for number in 0..2100 {
+            std::fs::write(folder.path().join(format!("{number}.txt")), "").unwrap();
+        }
+        for (inner, text) in [("z/deep", "password: made-up"), ("node_modules/driver", "password: example")] {
+            std::fs::create_dir_all(folder.path().join(inner)).unwrap();
+            std::fs::write(folder.path().join(inner).join("db.yaml"), text).unwrap();
+        }
+
+        let found = Vec::from_iter(texts_below(folder.path()).flat_map(|(name, text)| find(&name, &text)));
+        assert_eq!(found, ["made-up"]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Scenario, tidy};
+use super::{Scenario, Text, tidy};
 
 /// The top of the checkout that has both a scenario's folder and the working directory.
 fn root_of(folder: &Path) -> Option<PathBuf> {
@@ -40,7 +40,11 @@ impl Scenario {
         let of_plane = self.control_plane.iter_mut().flat_map(|plane| plane.paths_mut());
         let of_tests = self.tests.iter_mut().flat_map(|tests| &mut tests.copy);
 
-        of_images.chain(of_compose).chain(of_manifests).chain(of_plane).chain(of_tests).collect()
+        let programs = [&mut self.servers, &mut self.setup, &mut self.clients, &mut self.checks].into_iter().flatten();
+        let texts = programs.flat_map(|program| program.files.values_mut()).chain(self.files.values_mut());
+        let of_texts = texts.filter_map(Text::path_mut);
+
+        of_images.chain(of_compose).chain(of_manifests).chain(of_plane).chain(of_tests).chain(of_texts).collect()
     }
 
     /// The paths below a folder that images have at the same place as this machine, without that folder.

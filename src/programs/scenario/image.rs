@@ -48,7 +48,7 @@ pub(crate) struct Sources {
     command: Option<Vec<String>>,
     /// As `ENV`.
     #[serde(default, skip_serializing_if = "is_default")]
-    env: BTreeMap<String, String>,
+    pub env: BTreeMap<String, String>,
     /// As `WORKDIR`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workdir: Option<String>,
@@ -100,7 +100,8 @@ impl Sources {
 
     /// The files of this machine whose place there makes no difference to the image.
     pub fn sources_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        self.directory.iter_mut().chain(&mut self.archive).chain(self.copy.values_mut())
+        let named = self.files.values_mut().filter_map(Text::path_mut);
+        self.directory.iter_mut().chain(&mut self.archive).chain(self.copy.values_mut()).chain(named)
     }
 
     /// Those of `paths` that are no patterns.

@@ -6,6 +6,7 @@ use serde_json::Value;
 use serde_saphyr::Options;
 use stormglass_lab::__private::{Detail, Planned};
 use stormglass_lab::erased;
+use stormglass_lab::harness::search::files::is_private;
 use stormglass_lab::harness::value::Span;
 
 use super::steps::{Numbered, read_steps};
@@ -123,7 +124,8 @@ impl Scenario {
         let folder = std::path::absolute(path).map_err(|error| error.to_string())?.with_file_name("");
         scenario.resolve_paths(&folder);
         scenario.read_deployment()?;
-        scenario.include_files(&folder)?;
+        scenario.include_files()?;
+        scenario.is_private = is_private(path);
 
         if let Some(root) = &scenario.other_checkout {
             let warning =
@@ -131,6 +133,7 @@ impl Scenario {
             scenario.deployment.warnings.insert(warning);
         }
 
+        scenario.mask_secrets_of_programs();
         scenario.mask_logins();
         scenario.mask_secrets_of_tests();
         scenario.add_roles_of_workloads();
@@ -174,20 +177,15 @@ impl Scenario {
         Ok(())
     }
 
-    fn include_files(&mut self, folder: &Path) -> Result<(), String> {
-        let programs = [&mut self.servers, &mut self.setup, &mut self.clients, &mut self.checks].into_iter().flatten();
-
-        let of_images = self.image.iter_mut().chain(self.images.values_mut()).map(|sources| &mut sources.files);
-        let all = programs.map(|program| &mut program.files).chain(of_images).chain([&mut self.files]);
-
-        for text in all.flat_map(|files| files.values_mut()) {
+    fn include_files(&mut self) -> Result<(), String> {
+        for (target, text) in self.files_mut().into_iter().flatten() {
             // A plan keeps the library as it is now.
             if let Text::Library { .. } = text {
                 *text = Text::Inline(text.text().into());
             }
             if let Text::From { from } = text {
-                let read = read_text(&folder.join(from));
-                *text = Text::Inline(read.map_err(|why| format!("{why}; `image.copy` takes any file or directory"))?);
+                let read = read_text(from).map_err(|why| format!("{why}; `image.copy` takes any file or directory"))?;
+                *text = Text::of_file(from, target, read);
             }
         }
         Ok(())

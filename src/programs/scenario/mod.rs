@@ -8,6 +8,7 @@ mod image;
 mod load;
 mod plan;
 mod roles;
+mod secrets;
 mod step_schema;
 mod steps;
 mod stores;
@@ -37,6 +38,7 @@ pub(crate) use self::load::{read_bytes, read_text};
 pub(crate) use self::plan::{Recorded, plan_of};
 use self::roles::Hosts;
 pub(crate) use self::roles::Role;
+use self::secrets::SecretFile;
 use self::steps::Numbered;
 pub(crate) use self::steps::read_steps;
 pub(crate) use self::stores::{HttpRequest, ID, KEY, Promised, Store, System, TOKEN, VALUE};
@@ -192,6 +194,9 @@ pub struct Scenario {
     /// The recorded checkout, if the files come from there although the working directory is elsewhere.
     #[serde(skip)]
     other_checkout: Option<PathBuf>,
+    /// Whether not everybody may read its file.
+    #[serde(skip)]
+    pub(crate) is_private: bool,
     /// In a plan: what came of the run that it was saved from.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) recorded: Option<Recorded>,
@@ -235,8 +240,16 @@ pub(crate) enum Library {
 )]
 pub(crate) enum Text {
     Inline(String),
-    From { from: PathBuf },
-    Library { library: Library },
+    From {
+        from: PathBuf,
+    },
+    Library {
+        library: Library,
+    },
+    // Loading makes it of a `from`.
+    #[serde(skip_deserializing)]
+    #[schemars(skip)]
+    Secret(SecretFile),
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -357,6 +370,7 @@ impl Text {
     pub(crate) fn text(&self) -> &str {
         match self {
             Self::Inline(text) => text,
+            Self::Secret(file) => &file.text,
             Self::From { .. } => "",
             Self::Library { library: Library::Python } => include_str!("../workload.py"),
         }

@@ -91,7 +91,7 @@ impl Scenario {
         let steps = self.all_steps().unwrap_or_default();
         let [of_boot, others] = self.split(&steps);
 
-        let head = Self { boot: None, recorded: None, ..self.with_relative_paths() };
+        let head = Self { boot: None, recorded: None, ..self.without_secret_files().with_relative_paths() };
         let mut text = serde_saphyr::to_string(&head).map_err(io::Error::other)?;
         if let Some(recorded) = &self.recorded {
             text += &format!("recorded: {}\n", json!(recorded));

@@ -157,15 +157,6 @@ impl Scenario {
         let hosts = self.server_hosts();
         let secrets = &mut self.deployment.secrets;
 
-        for server in &self.servers {
-            secrets.add_command(&server.command);
-            for (name, value) in self.env.iter().chain(&server.env) {
-                secrets.add_if_credential(name, value);
-            }
-            for file in self.files.values().chain(server.files.values()) {
-                secrets.add_configuration("", file.text());
-            }
-        }
         for outline in outlines {
             secrets.add_configuration("", &outline.settings);
         }

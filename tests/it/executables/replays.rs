@@ -1,6 +1,7 @@
 //! Plans that travel: to another checkout, another build of the server, and another machine.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use super::{Place, assert_has};
@@ -38,6 +39,45 @@ fn a_replay_in_another_checkout_says_how_it_compares() {
     ] {
         assert_has(&checkout(&server).with("plan.yaml", &plan).exits(code, "run plan.yaml"), &[line]);
     }
+}
+
+#[test]
+fn a_failure_folder_refers_to_secret_files_and_masks_what_a_server_logs() {
+    let scenario = "
+name: s
+image: {paths: [/bin/sh, /bin/sleep, /bin/cat]}
+files: {/token: {from: token}, /db.conf: {from: db.conf}, /greeting: {from: greeting}}
+env: {DB_PASSWORD: in-variable}
+servers: [{hosts: [db], command: [sh, -c, 'sleep 2; echo $(cat /token /db.conf /greeting) $DB_PASSWORD >&2; exit 1']}]
+for: 4s
+checks: [{hosts: [admin], command: [sleep, '1']}]
+";
+    let checkout = || {
+        let place = Place::new(scenario).with("token", "hunter-a\n").with("db.conf", "password = hunter-b\n");
+        for name in ["token", "s.yaml"] {
+            fs::set_permissions(place.0.path().join(name), fs::Permissions::from_mode(0o600)).unwrap();
+        }
+        place.with("greeting", "hello")
+    };
+
+    let place = checkout();
+    let told = place.exits(15, "run s.yaml --failures failures --write-plan plan.yaml");
+    assert_has(&told, &["${PASSWORD} password = ${PASSWORD} hello ${DB_PASSWORD}"]);
+
+    let mut entries = fs::read_dir(place.0.path().join("failures")).unwrap().flatten();
+    let folder = entries.find(|entry| entry.path().is_dir()).unwrap().path();
+    assert_eq!(folder.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+
+    for file in fs::read_dir(&folder).unwrap().flatten() {
+        let text = fs::read_to_string(file.path()).unwrap();
+        let is_plan = file.path().extension().is_some_and(|extension| extension == "yaml");
+        assert!(!text.contains("hunter") && (is_plan || !text.contains("in-variable")), "{file:?}");
+    }
+
+    // The plan finds the secret files in another checkout, and has the other file itself.
+    let other = checkout().with("plan.yaml", &place.read("plan.yaml")).with("greeting", "changed");
+    drop(place);
+    assert_has(&other.exits(15, "run plan.yaml"), &["replay: identical"]);
 }
 
 #[test]

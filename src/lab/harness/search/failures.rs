@@ -257,6 +257,10 @@ fn clear(slot: &Path) {
 
 /// Copies a failure folder without its other plans and its list of runs.
 fn copy_plan(from: &Path, to: &Path) -> io::Result<()> {
+    if files::is_private(from) {
+        files::make_private_dir(to)?;
+    }
+
     // A plan's manifests may be in a directory named `more` too, so only the slots are left out.
     let skipped: Vec<PathBuf> = slots(from).filter_map(|slot| Some(slot.parent()?.to_owned())).collect();
     let mut directories = vec![(from.to_owned(), to.to_owned())];

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::trace::{Digest, Rolling};
@@ -12,6 +13,20 @@ use crate::trace::{Digest, Rolling};
 /// As std's.
 pub fn make_dir(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)
+}
+
+/// As [`make_dir`]. Only its owner can look into the folder.
+///
+/// # Errors
+/// As std's.
+pub fn make_private_dir(path: &Path) -> io::Result<()> {
+    make_dir(path)?;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700))
+}
+
+/// Whether something is there that not everybody may read.
+pub fn is_private(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|status| status.permissions().mode() & 0o004 == 0)
 }
 
 /// `target/stormglass`, found from the test's binary, which lies below `target`.

@@ -100,20 +100,23 @@ impl Project<'_> {
     }
 
     fn add_passwords_in(&mut self, target: &str, source: &Source) {
-        let texts = match source {
-            Source::Bind(path) => texts_below(path),
-            Source::Text { content, .. } => vec![(target.into(), content.clone())],
-            Source::Volume { .. } | Source::Memory(_) | Source::Device(_) => Vec::new(),
-        };
+        let secrets = &mut self.variables.deployment.secrets;
 
-        for (name, text) in texts {
-            let secrets = &mut self.variables.deployment.secrets;
-            secrets.add_configuration(&name, &text);
+        match source {
+            // Many services may mount one large checkout.
+            Source::Bind(path) if path.is_dir() && !self.searched.insert(path.clone()) => {}
+            Source::Bind(path) => {
+                for (name, text) in texts_below(path) {
+                    secrets.add_configuration(&name, &text);
 
-            // A single file may have a telling name only in the container, such as `.pgpass`.
-            if matches!(source, Source::Bind(path) if *path == Path::new(&name)) {
-                secrets.add_configuration(target, &text);
+                    // A single file may have a telling name only in the container, such as `.pgpass`.
+                    if *path == Path::new(&name) {
+                        secrets.add_configuration(target, &text);
+                    }
+                }
             }
+            Source::Text { content, .. } => secrets.add_configuration(target, content),
+            Source::Volume { .. } | Source::Memory(_) | Source::Device(_) => {}
         }
     }
 

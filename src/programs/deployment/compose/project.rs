@@ -1,6 +1,7 @@
 //! A project as a whole: its name, its active services, and what holds between them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use super::files::{Files, Reader, folder_of};
 use super::keys::{self, Idle};
@@ -19,6 +20,8 @@ pub(super) struct Project<'a> {
     pub services: BTreeMap<&'a str, &'a Node>,
     pub variables: &'a mut Variables,
     pub idle: Idle,
+    /// The mounted directories that were searched for passwords.
+    pub searched: BTreeSet<PathBuf>,
 }
 
 /// `environment` is that of this process.
@@ -51,8 +54,15 @@ fn read_containers(options: &Options, variables: &mut Variables) -> Result<Vec<C
     let name = project_name(&files, variables)?;
     let root = Reader { variables, own: [(PROJECT_NAME.into(), name.clone())].into() }.project(&files, 0)?;
 
-    let mut project =
-        Project { name, options, root: &root, services: BTreeMap::new(), variables, idle: Idle::default() };
+    let mut project = Project {
+        name,
+        options,
+        root: &root,
+        services: BTreeMap::new(),
+        variables,
+        idle: Idle::default(),
+        searched: BTreeSet::new(),
+    };
     project.check_sections()?;
     project.select_services()?;
 
@@ -178,6 +188,9 @@ fn share_networks(containers: &mut [Container]) -> Result<(), String> {
         }
 
         if owner.host != containers[index].host {
+            let mut of_network = owner.sysctls.clone();
+            of_network.retain(|name, _| name.starts_with("net/"));
+
             containers[index].network = Network {
                 owner: Some(owner.host.clone()),
                 hostname: owner.network.hostname.clone().or_else(|| Some(owner.host.clone())),
@@ -185,6 +198,7 @@ fn share_networks(containers: &mut [Container]) -> Result<(), String> {
                 address: None,
                 ..owner.network.clone()
             };
+            containers[index].sysctls.append(&mut of_network);
         }
     }
     Ok(())
