@@ -12,6 +12,15 @@ use crate::Image;
 use crate::container::{Capabilities, Container};
 use crate::ending::{ChildCrashes, LastWords};
 
+/// The `sysctls` of a container that change what the kernel does, by their paths below `/proc/sys`.
+pub const TCP_SYSCTLS: [&str; 5] = [
+    "net/ipv4/tcp_keepalive_time",
+    "net/ipv4/tcp_keepalive_intvl",
+    "net/ipv4/tcp_keepalive_probes",
+    "net/ipv4/tcp_retries2",
+    "net/ipv4/tcp_syn_retries",
+];
+
 /// Of an output at least so many of the last bytes are kept.
 const KEPT: usize = 1 << 20;
 

@@ -78,7 +78,7 @@ pub struct Runtime {
     pub router: Option<Ipv4Addr>,
     /// Whether it has no `eth0`.
     pub has_only_loopback: bool,
-    /// What `/proc/sys` shows, by the path below it. No such value changes what the kernel does.
+    /// What `/proc/sys` shows, by the path below it. Only those of `TCP_SYSCTLS` change what the kernel does.
     pub sysctls: BTreeMap<String, String>,
     /// The working directory that the deployment names. The runtime creates a missing one, so it belongs to root.
     pub working_directory: Option<String>,

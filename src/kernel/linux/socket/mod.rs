@@ -202,7 +202,7 @@ impl Process {
             (AF_INET | AF_INET6 | AF_UNIX | libc::AF_NETLINK, ..) => return Err(Absent("", libc::EPROTONOSUPPORT)),
             _ => return Err(Absent("", libc::EAFNOSUPPORT)),
         };
-        self.add_socket(domain, kind, protocol, Options::default())
+        self.add_socket(domain, kind, protocol, Options::in_container(&self.container))
     }
 
     pub fn socketpair(&self, domain: i32, kind: i32, into: Ptr) -> Result {

@@ -11,9 +11,11 @@ use stormglass_lab::world::engine::glass::net::{Keepalive, TcpOptions};
 
 use super::tcp::SEGMENT;
 use super::{NOT_SUPPORTED, Socket};
+use crate::container::Container;
 use crate::linux::process::Process;
 use crate::linux::{Absent, Result, require};
 use crate::real::{Arg, Ptr};
+use crate::settings::TCP_SYSCTLS;
 
 /// Level and name.
 type Name = (i32, i32);
@@ -22,6 +24,10 @@ type Name = (i32, i32);
 const BUFFER: i32 = 212_992;
 /// `net.ipv4.ip_default_ttl`.
 pub const HOPS: i32 = 64;
+/// Linux's `MAX_TCP_KEEPIDLE` and `MAX_TCP_KEEPINTVL`, in seconds.
+const LONGEST_KEEPALIVE: i32 = 32_767;
+/// Linux's `MAX_TCP_KEEPCNT`.
+const MOST_PROBES: i32 = 127;
 
 /// Each option with the number of its `int`s and their default.
 const KNOWN: &[(Name, usize, i32)] = &[
@@ -98,13 +104,32 @@ impl Socket {
     }
 }
 
-/// The options that were set.
+/// The options that were set, by the program or by the `sysctls` of its container.
 #[derive(Default, Clone)]
-pub struct Options(RefCell<BTreeMap<Name, [i32; 4]>>);
+pub struct Options {
+    values: RefCell<BTreeMap<Name, [i32; 4]>>,
+    retries: Option<u32>,
+    syn_retries: Option<u32>,
+}
 
 impl Options {
+    /// What a new socket in this container has.
+    pub fn in_container(container: &Container) -> Self {
+        let Some(runtime) = &container.runtime else { return Self::default() };
+        let number = |name: &str| runtime.sysctls.get(name)?.trim().parse::<u32>().ok();
+        let [idle, interval, probes, retries, syn_retries] = TCP_SYSCTLS.map(number);
+
+        let mut values = BTreeMap::new();
+        for (option, value) in [(TCP_KEEPIDLE, idle), (TCP_KEEPINTVL, interval), (TCP_KEEPCNT, probes)] {
+            if let Some(value @ 1..) = value.and_then(|value| i32::try_from(value).ok()) {
+                values.insert((IPPROTO_TCP, option), [value, 0, 0, 0]);
+            }
+        }
+        Self { values: values.into(), retries, syn_retries }
+    }
+
     fn set(&self, name: Name) -> Option<[i32; 4]> {
-        self.0.borrow().get(&name).copied()
+        self.values.borrow().get(&name).copied()
     }
 
     pub fn int(&self, name: Name) -> i32 {
@@ -131,6 +156,8 @@ impl Options {
         options.abort = self.set((SOL_SOCKET, SO_LINGER)).is_some_and(|[on, seconds, ..]| on != 0 && seconds == 0);
         options.send_buffer = self.set((SOL_SOCKET, SO_SNDBUF)).map(|size| size[0] as u32);
         options.receive_buffer = self.receive_buffer();
+        options.retries = self.retries;
+        options.syn_retries = self.syn_retries;
         options
     }
 
@@ -173,7 +200,10 @@ impl Process {
             // Linux doubles it, for its own bookkeeping.
             (SOL_SOCKET, SO_SNDBUF) => value[0] = (2 * value[0].clamp(0, BUFFER)).max(4608),
             (SOL_SOCKET, SO_RCVBUF) => value[0] = (2 * value[0].clamp(0, BUFFER)).max(2304),
-            (IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL | TCP_KEEPCNT) => require(value[0] > 0, EINVAL)?,
+            (IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL) => {
+                require((1..=LONGEST_KEEPALIVE).contains(&value[0]), EINVAL)?;
+            }
+            (IPPROTO_TCP, TCP_KEEPCNT) => require((1..=MOST_PROBES).contains(&value[0]), EINVAL)?,
             (IPPROTO_IP, IP_TTL) => require((1..=255).contains(&value[0]), EINVAL)?,
             _ => {}
         }
@@ -181,7 +211,7 @@ impl Process {
             self.ignore(&format!("`{text}`"))?;
         }
 
-        socket.options.0.borrow_mut().insert(name, value);
+        socket.options.values.borrow_mut().insert(name, value);
         socket.protocol.apply(&socket.options);
         Ok(0)
     }

@@ -23,11 +23,11 @@ pub const SERVICE: Keys = Keys {
     acting: "cap_add cap_drop command configs container_name cpu_period cpu_quota cpus depends_on deploy dns_opt dns_search \
         domainname entrypoint env_file environment expose extends extra_hosts group_add healthcheck hostname image init links \
         mem_limit network_mode networks pids_limit ports privileged profiles read_only restart scale secrets security_opt shm_size \
-        stdin_open stop_signal tmpfs tty ulimits user volumes volumes_from working_dir",
+        stdin_open stop_signal sysctls tmpfs tty ulimits user volumes volumes_from working_dir",
     idle: "annotations attach blkio_config build cgroup cgroup_parent cpu_count cpu_percent cpu_rt_period cpu_rt_runtime \
         cpu_shares cpuset credential_spec develop device_cgroup_rules devices dns external_links ipc isolation label_file labels \
         logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj pid platform pull_policy \
-        pull_refresh_after runtime stop_grace_period storage_opt sysctls userns_mode uts",
+        pull_refresh_after runtime stop_grace_period storage_opt userns_mode uts",
     refused: &[
         ("gpus", REMOVE),
         ("models", REMOVE),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use stormglass_kernel::container::{Capabilities, Identity};
+use stormglass_kernel::settings::TCP_SYSCTLS;
 
 use super::project::Project;
 use super::{Limits, keys};
@@ -48,21 +49,34 @@ fn soft_and_hard(entry: &Node) -> Result<[u64; 2], String> {
     Ok([read("soft")?, read("hard")?])
 }
 
-/// What a service sets in `/proc/sys`, by the path below that directory.
-pub fn sysctls(service: &Node) -> Result<BTreeMap<String, String>, String> {
-    let mut named = Vec::from_iter(service.text_at("domainname")?.map(|domain| ("kernel.domainname", domain)));
-
-    if service.get("sysctls").is_some_and(Node::is_map) {
-        for (name, value) in service.entries_at("sysctls")? {
-            named.push((name, if value.is_null() { "" } else { value.text()? }));
-        }
-    } else {
-        named.extend(service.texts_at("sysctls")?.into_iter().filter_map(|entry| entry.split_once('=')));
-    }
-    Ok(named.into_iter().map(|(name, value)| (name.replace('.', "/"), value.into())).collect())
-}
-
 impl Project<'_> {
+    /// What a service sets in `/proc/sys`, by the path below that directory.
+    pub fn sysctls(&mut self, service: &Node) -> Result<BTreeMap<String, String>, String> {
+        let mut written = Vec::new();
+        if service.get("sysctls").is_some_and(Node::is_map) {
+            for (name, value) in service.entries_at("sysctls")? {
+                written.push((name, if value.is_null() { "" } else { value.text()? }, value));
+            }
+        } else {
+            for entry in service.items_at("sysctls") {
+                written.extend(entry.text()?.split_once('=').map(|(name, value)| (name, value, entry)));
+            }
+        }
+
+        let mut all = BTreeMap::new();
+        if let Some(domain) = service.text_at("domainname")? {
+            all.insert("kernel/domainname".into(), domain.into());
+        }
+        for (name, value, node) in written {
+            let path = name.replace('.', "/");
+            if !TCP_SYSCTLS.contains(&path.as_str()) {
+                self.idle.add("sysctls", node);
+            }
+            all.insert(path, value.into());
+        }
+        Ok(all)
+    }
+
     pub fn identity(&mut self, service: &Node) -> Result<Identity, String> {
         let capabilities = Capabilities::adjusted(&service.texts_at("cap_add")?, &service.texts_at("cap_drop")?);
         let capabilities =

@@ -7,7 +7,6 @@ use stormglass_kernel::settings::{Input, absolute};
 use stormglass_lab::__private::driver::shell_word;
 
 use super::project::Project;
-use super::resources::sysctls;
 use super::variables::Values;
 use super::{Condition, Container, Healthcheck, Restart, keys, ports};
 use crate::deployment::ImageUse;
@@ -180,7 +179,7 @@ impl Project<'_> {
                 .iter()
                 .map(|entry| self.lender(entry))
                 .collect::<Result<_, _>>()?,
-            sysctls: sysctls(service)?,
+            sysctls: self.sysctls(service)?,
             depends_on: self.dependencies(service)?,
             healthcheck: self.healthcheck(service)?,
             restart: self.restart(service)?,

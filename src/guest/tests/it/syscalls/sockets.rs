@@ -98,6 +98,11 @@ super::cases! {
             seen.value(get(&client, level, name));
         }
         seen.call(set(&client, 6, libc::TCP_KEEPCNT, 0));
+        for (name, largest) in [(libc::TCP_KEEPIDLE, 32_767), (libc::TCP_KEEPINTVL, 32_767), (libc::TCP_KEEPCNT, 127)] {
+            seen.call(set(&client, 6, name, largest));
+            seen.call(set(&client, 6, name, largest + 1));
+            seen.value(get(&client, 6, name));
+        }
         client.set_nonblocking(true).unwrap();
         let mut sent = 0;
         let full = std::iter::repeat_with(|| client.write(&[0; 9999]).map(|count| sent += count)).find(Result::is_err);

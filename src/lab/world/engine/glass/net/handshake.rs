@@ -236,7 +236,8 @@ impl Net {
         end.attempts += 1;
         let attempts = end.attempts;
         if side == CLIENT {
-            if attempts <= self.config.tcp.syn_retries {
+            let own_retries = end.tuning.as_ref().and_then(|tuning| tuning.options.syn_retries);
+            if attempts <= own_retries.unwrap_or(self.config.tcp.syn_retries) {
                 return self.send_syn(cx, key);
             }
             cx.note(conn.line(NetWhat::TimedOut, side, 0));

@@ -37,6 +37,10 @@ pub struct TcpOptions {
     pub send_buffer: Option<u32>,
     /// `SO_RCVBUF`, in bytes.
     pub receive_buffer: Option<u32>,
+    /// `tcp_retries2`, in place of that of the whole network.
+    pub retries: Option<u32>,
+    /// `tcp_syn_retries`, in the same way.
+    pub syn_retries: Option<u32>,
 }
 
 /// An end's options and its keepalive timer.

@@ -221,7 +221,9 @@ impl Net {
         }
 
         let is_orphan = conn.end[side].holder == Holder::Nobody;
-        let retries = if is_orphan { ORPHAN_RETRIES.min(self.config.tcp.retries) } else { self.config.tcp.retries };
+        let own_retries = conn.end[side].tuning.as_ref().and_then(|tuning| tuning.options.retries);
+        let retries = own_retries.unwrap_or(self.config.tcp.retries);
+        let retries = if is_orphan { ORPHAN_RETRIES.min(retries) } else { retries };
         if flow.attempts > retries && limit.is_none() {
             cx.note(conn.line(NetWhat::TimedOut, side, 0));
             conn.kill(side, Some(errno::ETIMEDOUT));
