@@ -19,6 +19,7 @@ use super::run::{Format, bar};
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{BAD_INPUT, UNWRITTEN, os, scenario, upstream};
+use crate::driver::read_known;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
@@ -82,9 +83,12 @@ pub struct Args {
     /// Fail if a client stalls for longer than this in any run.
     #[arg(long, value_name = "TIME")]
     max_outage: Option<Span>,
-    /// Fail if any run has this verdict.
+    /// Fail if any run loses data, or if the configuration allows a known loss of the real release.
     #[arg(long, value_enum, value_name = "VERDICT")]
     fail_on: Option<FailOn>,
+    /// A file with the signatures of the known losses that --fail-on accepts, one on each line.
+    #[arg(long, value_name = "FILE", requires = "fail_on")]
+    known: Option<PathBuf>,
     /// Output folder for the HTML page, and for the scenarios that replay the runs.
     #[arg(long, value_name = "DIR", default_value = "assessment")]
     out: PathBuf,
@@ -135,6 +139,7 @@ pub fn run(args: &Args) -> u8 {
         os::err(&format!("error: --seeds names {} seeds; write at most {SEEDS_MAX}\n", seeds.len()));
         return BAD_INPUT;
     }
+    let Some(known) = os::or_error(args.known.as_deref().map(read_known).transpose()) else { return BAD_INPUT };
     let Some((setups, experiments)) = setups(args) else { return BAD_INPUT };
     let chosen = |failure: &Failure| {
         if args.only.is_empty() {
@@ -172,7 +177,7 @@ pub fn run(args: &Args) -> u8 {
         bar.set_position(done as u64);
     });
     bar.finish_and_clear();
-    let assessment = match assessed {
+    let mut assessment = match assessed {
         Ok(assessment) => assessment,
         Err(Stopped::Unwritten(path, error)) => {
             os::lost(&path.display().to_string(), &error);
@@ -197,6 +202,10 @@ pub fn run(args: &Args) -> u8 {
             return if outcome.as_declared() { Verdict::Vacuous } else { outcome.verdict }.exit_code();
         }
     };
+    if args.fail_on.is_some() {
+        assessment.refuse_known_losses(&known.unwrap_or_default());
+    }
+
     match args.format {
         Format::Text => os::painted(&report::text(&assessment, os::out_paint())),
         Format::Json => os::json(&assessment),

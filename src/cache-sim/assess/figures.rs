@@ -25,6 +25,9 @@ pub struct Assessment {
     pub method: &'static str,
     /// The assessed one, then the one that it is compared with. With `--upstream`, that is its model.
     pub configurations: Vec<Configuration>,
+    /// With `--fail-on data-loss`: the known losses of the assessed configuration that `--known` does not list.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unaccepted_losses: Vec<String>,
 }
 
 /// One set of manifests.
@@ -175,7 +178,22 @@ impl Assessment {
                        warm one has cached the answer.";
 
         let method = if configurations.iter().any(|own| own.real) { of_both } else { of_model };
-        Self { method, configurations }
+        Self { method, configurations, unaccepted_losses: Vec::new() }
+    }
+
+    /// Lets the known losses of the real release fail the assessment, unless all their signatures are listed.
+    pub fn refuse_known_losses(&mut self, listed: &BTreeSet<String>) {
+        // With `--upstream`, the model's configuration has them.
+        let Some(assessed) = self.configurations.iter().find(|own| !own.real) else { return };
+
+        for loss in &assessed.known_losses {
+            if loss.bugs.is_empty() {
+                self.unaccepted_losses.push(format!("{} Only another setting prevents that.", loss.what));
+            } else if !loss.bugs.iter().all(|bug| listed.contains(*bug)) {
+                let signatures = loss.bugs.join(", ");
+                self.unaccepted_losses.push(format!("{} To accept that, list in --known: {signatures}", loss.what));
+            }
+        }
     }
 
     /// What reports call each configuration, if there are several.
@@ -190,7 +208,9 @@ impl Assessment {
     /// The code of the most severe problem, or 0.
     pub fn exit_code(&self) -> u8 {
         let rows = self.configurations.iter().flat_map(|configuration| &configuration.failures);
-        Rules::CACHE.most_severe(rows.flat_map(Row::failures).map(|problem| problem.verdict)).exit_code()
+        let of_runs = rows.flat_map(Row::failures).map(|problem| problem.verdict);
+        let of_known_losses = self.unaccepted_losses.iter().map(|_| Verdict::DataLoss);
+        Rules::CACHE.most_severe(of_runs.chain(of_known_losses)).exit_code()
     }
 }
 

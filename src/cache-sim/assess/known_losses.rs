@@ -98,7 +98,7 @@ pub(super) fn lines(profile: Option<Profile>, losses: &[KnownLoss]) -> Vec<Strin
         }
     };
 
-    let mut lines = vec![format!("{heading}; the table and --fail-on do not count them:")];
+    let mut lines = vec![format!("{heading}; the table does not count them:")];
     lines.extend(losses.iter().map(|loss| format!("- {}", loss.what)));
     lines
 }

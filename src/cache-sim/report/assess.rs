@@ -144,6 +144,9 @@ pub(super) fn details(assessment: &Assessment) -> Vec<Section> {
                 .then(|| (format!("{name}: {}", counted(row.problems.len() - LISTED, "more run", "more runs")), None)),
         );
     }
+
+    let [.., (_, failed)] = &mut sections;
+    failed.extend(assessment.unaccepted_losses.iter().map(|loss| (format!("a known loss: {loss}"), None)));
     sections.into_iter().filter(|(_, lines)| !lines.is_empty()).collect()
 }
 
@@ -233,7 +236,16 @@ pub fn junit(assessment: &Assessment) -> String {
             again: first.replay.clone(),
         }),
     };
-    let cases: Vec<Case> = rows(assessment).into_iter().filter(|(.., row)| row.skipped.is_none()).map(case).collect();
+    let mut cases = Vec::from_iter(rows(assessment).into_iter().filter(|(.., row)| row.skipped.is_none()).map(case));
+
+    if !assessment.unaccepted_losses.is_empty() {
+        let text = assessment.unaccepted_losses.join("\n");
+        cases.push(Case {
+            group: assessment.configurations[0].files.join(" "),
+            name: "known losses".into(),
+            failure: Some(ci::Failure { kind: "data loss".into(), text, again: String::new() }),
+        });
+    }
     ci::junit_with_output(&cases, "figures", &text(assessment, Paint::PLAIN))
 }
 

@@ -210,3 +210,14 @@ fn a_master_that_is_elected_again_is_not_called_another_leader() {
 
     assert!(report.contains("no other master took over; demo-master-0 was elected again"), "{report}");
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_known_loss_fails_on_request_unless_it_is_listed() {
+    let known = include_str!("../../../examples/alluxio/known.yaml");
+    let folder = Folder::new(&[("a.yaml", &lone_master()), ("known.txt", known)]);
+    let command = "assess a.yaml --only under-store-outage --for 5s --seeds 0..1 --fail-on data-loss";
+
+    let refused = folder.run(command);
+    assert!(refused.status.code() == Some(20) && text(&refused.stdout).contains("list in --known"), "{refused:?}");
+    assert_eq!(folder.run(&format!("{command} --known known.txt")).status.code(), Some(0));
+}
