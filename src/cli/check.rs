@@ -53,6 +53,21 @@ pub fn run(args: &Args) -> u8 {
     system::carry_out(&args.scenarios, &args.upstream, |system| system.check(args))
 }
 
+/// The last line of a scenario's check. A seed is undecided if a run of it has left no trace, as after a timeout.
+pub fn counts(all: usize, differing: usize, undecided: usize) -> String {
+    let mut parts = Vec::new();
+
+    if differing > 0 {
+        parts.push(format!("{differing} of {all} seeds are nondeterministic"));
+    } else if undecided < all {
+        parts.push(format!("{} of {all} seeds are deterministic", all - undecided));
+    }
+    if undecided > 0 {
+        parts.push(format!("{undecided} of {all} seeds left no trace to compare"));
+    }
+    parts.join("; ")
+}
+
 /// Runs each seed of a scenario twice, whatever its verdict. Returns one run for each seed, which says so if the two differ.
 pub fn run_twice<S: SystemUnderTest>(
     system: &S,

@@ -7,7 +7,7 @@ use stormglass_cache_sim::scenario::Scenario;
 use stormglass_cache_sim::search::system::Cache;
 
 use crate::base::visible;
-use crate::cli::check::{Args, run_twice};
+use crate::cli::check::{Args, counts, run_twice};
 use crate::cli::{BAD_INPUT, os, run};
 use crate::driver::Run;
 
@@ -34,7 +34,7 @@ pub fn run(scenarios: Vec<Scenario>, args: &Args) -> u8 {
             ));
         }
 
-        print_counts(&scenario.spec.name, own.len(), count);
+        print_counts(&scenario.spec.name, &own, count);
         if count == 1 && own.is_empty() {
             os::out(&format!("trace {trace_hash}\n"));
         }
@@ -59,13 +59,11 @@ fn failure_of(run: Run<Outcome>) -> Option<Outcome> {
     }
 }
 
-fn print_counts(scenario: &str, failed: usize, all: usize) {
+fn print_counts(scenario: &str, failed: &[Outcome], all: usize) {
     let paint = os::out_paint();
+    let differing = failed.iter().filter(|outcome| outcome.verdict == Verdict::Nondeterministic).count();
 
-    let counts = if failed == 0 {
-        paint.good(&format!("{all} of {all} seeds are deterministic"))
-    } else {
-        paint.bad(&format!("{failed} of {all} seeds are nondeterministic"))
-    };
+    let line = counts(all, differing, failed.len() - differing);
+    let counts = if failed.is_empty() { paint.good(&line) } else { paint.bad(&line) };
     os::painted(&format!("{}: {counts}\n", paint.strong(&visible(scenario))));
 }
