@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::system::{Input, Run, SystemUnderTest};
+use super::system::{Ending, Input, Run, SystemUnderTest};
 use super::version::{version, with_version};
 use crate::base::{Seed, visible, visible_line};
 use crate::harness::search::failures::{self, REPORT, Seen, Store};
@@ -98,6 +98,7 @@ impl Folders {
         }
 
         let mut unrepeatable = None;
+        let mut replay_error = None;
         let written = self.store.keep_as(signature, &kept.variant, seen, kept.steps, |folder| {
             if system.has_private_plan(input) {
                 files::make_private_dir(folder)?;
@@ -106,14 +107,20 @@ impl Folders {
 
             if kept.has_timeline {
                 let plan = failures::plan(folder);
-                let replayed = system.confirm(&plan, &folder.join(REPORT));
-                if replayed.is_none_or(|again| again.signature() != Some(signature)) {
-                    unrepeatable = Some(plan);
+                match system.confirm(&plan, &folder.join(REPORT)) {
+                    Some(again) if again.signature() == Some(signature) => {}
+                    // A replay that cannot write its timeline, as on a full disk, says nothing about the plan.
+                    Some(Ending::Void(why)) => replay_error = Some(io::Error::other(why)),
+                    _ => unrepeatable = Some(plan),
                 }
             }
             Ok(())
         });
-        written.map(|()| unrepeatable).map_err(|error| (own_folder, error))
+
+        match written.err().or(replay_error) {
+            Some(error) => Err((own_folder, error)),
+            None => Ok(unrepeatable),
+        }
     }
 
     /// The folder of the failure with the shortest plan.
