@@ -21,4 +21,6 @@ workloads:
   - {hosts: n*, redis: {}}
 
 for: 30s
+# Its replication is asynchronous, so a failover can take acknowledged writes.
+may_lose: [n*]
 storm: {}

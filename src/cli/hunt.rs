@@ -151,7 +151,7 @@ pub fn run(args: &Args) -> u8 {
 /// What a hunt only reports, unless the user asks for a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum FailOn {
-    /// Faults destroyed every copy of some data, or caused a loss that a setting allows.
+    /// A loss that the scenario accepts: by `may_lose`, by a restore, or because faults destroyed every copy in the cache.
     DataLoss,
     /// A service in the scenario's `dependencies` has failed by itself.
     Dependency,

@@ -25,7 +25,7 @@ pub struct Args {
     /// Copy all failures into this folder.
     #[arg(long, value_name = "DIR")]
     pub into: Option<PathBuf>,
-    /// Exit with the code of this verdict if a run ended with it.
+    /// Fail on this result, which is otherwise only reported; repeat the flag for both.
     #[arg(long, value_enum, value_name = "VERDICT")]
     pub fail_on: Vec<FailOn>,
     /// Output format.
@@ -66,9 +66,6 @@ pub fn note<R>(merged: &mut Merged<R>, summary: &mut Summary) {
     summary.sites = merged.sites.take();
     summary.problems.extend(merged.gaps.iter().map(|gap| (Verdict::Vacuous, gap.clone())));
 
-    for hunt in &merged.stopped {
-        summary.warn(format!("{} was interrupted; repeat its command to resume it", hunt.display()));
-    }
     for warning in &merged.warnings {
         summary.warn(warning.clone());
     }

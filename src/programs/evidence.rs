@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use stormglass_kernel::reports::OLD_REGISTERS;
+use stormglass_kernel::reports::{Loss, OLD_REGISTERS};
 use stormglass_kernel::runtime::matches;
+use stormglass_lab::__private::driver::ACCEPTED_LOSS;
 use stormglass_lab::__private::steps::Class;
 use stormglass_lab::__private::{Lack, Needs, Planned, Restore, StepKind, StepResult, masked};
 use stormglass_lab::Sim;
@@ -167,15 +168,25 @@ pub fn note_idle_services(stage: &Stage, sim: &Sim) {
 }
 
 /// Counts the losses that are known bugs. In earlier releases such a loss had the signature of its violation.
-pub fn take_known_losses(losses: &mut Vec<String>, known: &BTreeSet<String>, answer: &mut Answer) {
+pub fn take_known_losses(losses: &mut Vec<Loss>, scenario: &Scenario, answer: &mut Answer) {
     losses.retain(|loss| {
-        let listed = known.iter().find(|signature| *signature == "data-loss" || dashed(loss).starts_with(*signature));
-        listed.inspect(|signature| answer.count_known(signature)).is_none()
+        let is_listed_by = |signature: &&String| match signature.as_str() {
+            "data-loss" => true,
+            ACCEPTED_LOSS => loss.holders.iter().all(|host| scenario.may_lose_on(host)),
+            _ => dashed(&loss.text).starts_with(*signature),
+        };
+        scenario.known.iter().find(is_listed_by).inspect(|signature| answer.count_known(signature)).is_none()
     });
 }
 
+/// The services that have lost writes by their settings, although the scenario does not accept that.
+pub fn unaccepted_losers<'a>(losses: &'a [Loss], scenario: &'a Scenario) -> BTreeSet<&'a str> {
+    let holders = losses.iter().flat_map(|loss| &loss.holders);
+    holders.filter(|host| !scenario.may_lose_on(host)).map(|host| scenario.service_or_host(host)).collect()
+}
+
 /// The message of a run that has lost what its restores or its settings allow. None if nothing was lost.
-pub fn loss(losses: &[String], restores: &[Restore]) -> Option<String> {
+pub fn loss(losses: &[Loss], restores: &[Restore], scenario: &Scenario) -> Option<String> {
     if losses.is_empty() {
         return None;
     }
@@ -185,7 +196,12 @@ pub fn loss(losses: &[String], restores: &[Restore]) -> Option<String> {
         [only] => vec![only.describe()],
         [first, others @ ..] => vec![format!("{}, as {} more restores did", first.describe(), others.len())],
     };
-    lines.extend(losses.iter().flat_map(|loss| loss.lines()).map(String::from));
+    lines.extend(losses.iter().flat_map(|loss| loss.text.lines()).map(String::from));
+
+    let unaccepted = Vec::from_iter(unaccepted_losers(losses, scenario)).join(", ");
+    if !unaccepted.is_empty() {
+        lines.push(format!("  change that setting, or accept such losses with `may_lose: [{unaccepted}]`"));
+    }
     Some(masked(&lines.join(if restores.is_empty() { "\n" } else { "\n  " })).into_owned())
 }
 

@@ -13,12 +13,12 @@ use stormglass_kernel::runtime::{self, Copies, Reference, SharedImage, Wanted};
 use stormglass_lab::__private::driver::shell_word;
 use stormglass_programs_kube::PROGRAMS;
 
-use crate::Scenario;
 use crate::deployment::ImageUse;
 use crate::deployment::compose::Source;
 use crate::scenario::control_plane::{INSTALL, Programs};
 use crate::scenario::{Program, Sources, User};
 use crate::workload::templates;
+use crate::{Scenario, tested_code};
 
 /// Names the one program to ask for images. If it is empty, none is asked.
 const TOOL: &str = "STORMGLASS_DOCKER";
@@ -52,7 +52,7 @@ pub struct SharedPaths {
     of_programs: Vec<(Option<String>, String)>,
     bound: Vec<(PathBuf, String)>,
     is_for_antithesis: bool,
-    /// Of all images but those of bind mounts.
+    /// Of the code in all images and bind mounts.
     pub digests: String,
 }
 
@@ -82,7 +82,7 @@ impl Images {
             of_programs: share_each(&self.of_programs, Copies::Kept, &mut open)?,
             bound: share_each(&self.bound, Copies::Dropped, &mut open)?,
             is_for_antithesis: self.is_for_antithesis,
-            digests: self.digests().collect(),
+            digests: self.digests(),
         };
         Ok(Shared { paths, _open: open })
     }
@@ -264,8 +264,9 @@ impl Images {
         self.of_programs.get(&Some(name.into()))
     }
 
-    pub fn digests(&self) -> impl Iterator<Item = &str> {
-        self.of_programs.values().chain(self.named.values()).map(Image::digest)
+    fn digests(&self) -> String {
+        let all = self.of_programs.values().chain(self.named.values()).chain(self.bound.values());
+        all.map(tested_code::of_image).collect()
     }
 }
 

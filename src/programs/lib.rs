@@ -18,6 +18,7 @@
 //! | `shell` | a look inside a run |
 //! | `worker`, `pool` | the processes that carry out runs |
 //! | `system` | a scenario behind the driver's trait |
+//! | `tested_code` | whether two hunts test the same code |
 //! | `outcome`, `duties` | the result of a run, and what all runs of a hunt must show |
 #![expect(clippy::disallowed_methods, reason = "it starts and keeps runs, outside of any simulation")]
 #![expect(missing_docs, reason = "only the program uses it")]
@@ -41,6 +42,7 @@ pub mod starter;
 mod steering;
 mod operator_log;
 mod system;
+mod tested_code;
 mod worker;
 mod workload;
 

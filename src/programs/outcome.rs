@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use stormglass_lab::__private::driver::{Canary, NeedsClockStep, OnExt4, Verdict, counted, counter};
+use stormglass_lab::__private::driver::{ACCEPTED_LOSS, Canary, NeedsClockStep, OnExt4, Verdict, counted, counter};
 use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;
 
@@ -51,6 +51,10 @@ pub struct Outcome {
     pub(crate) lasting_troubles: BTreeSet<String>,
     /// Whether only a dependency has failed, after a boot that has succeeded.
     pub(crate) is_of_dependency: bool,
+    /// Whether its verdict is a data loss that the scenario accepts.
+    pub(crate) is_accepted_loss: bool,
+    /// The hosts whose settings have allowed its losses.
+    pub(crate) loss_holders: BTreeSet<String>,
     /// Whether a hunt has left the seed out. It then has no result.
     pub is_skipped: bool,
     /// Whether its worker has ended with it.
@@ -77,6 +81,8 @@ impl Outcome {
             is_excused: false,
             lasting_troubles: BTreeSet::new(),
             is_of_dependency: false,
+            is_accepted_loss: false,
+            loss_holders: BTreeSet::new(),
             is_skipped: false,
             is_last: false,
         }
@@ -96,6 +102,10 @@ impl Outcome {
     pub fn signature(&self) -> Option<String> {
         if self.verdict == Verdict::Pass || self.is_excused {
             return None;
+        }
+
+        if self.verdict == Verdict::DataLoss && self.is_accepted_loss {
+            return Some(ACCEPTED_LOSS.into());
         }
 
         match &self.answer.signature {

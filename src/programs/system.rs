@@ -24,10 +24,10 @@ use crate::outcome::Verbosity;
 use crate::play::boot_of;
 use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
-use crate::scenario::plan_of;
+use crate::scenario::{System, plan_of};
 use crate::steering::{Steering, kinds_of};
 use crate::worker::Order;
-use crate::{Outcome, Outputs, Scenario, Verdict};
+use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
 
 /// So many failures with one signature are run again on ext4.
 const RERUNS: u32 = 3;
@@ -73,14 +73,14 @@ impl Executables {
 
     /// Whether a run counts as a failure.
     pub fn has_failed(&self, outcome: &Outcome) -> bool {
-        !outcome.is_excused && self.tolerance.fails(outcome.verdict, outcome.is_of_dependency)
+        !outcome.is_excused && self.tolerance.fails(outcome.verdict, outcome.is_accepted_loss, outcome.is_of_dependency)
     }
 
     pub const fn scenario(&self) -> &Scenario {
         &self.pool.scenario
     }
 
-    /// What the runs depend on besides this program: the scenario, its deployment and its images.
+    /// What the runs depend on besides this program: the scenario, its deployment, its images and its mounted files.
     pub fn contents(&self) -> Result<Vec<Vec<u8>>, String> {
         let scenario = self.scenario();
         let images = self.pool.images()?.digests.clone();
@@ -91,6 +91,7 @@ impl Executables {
         Ok(vec![
             json!([portable, scenario.all_steps()]).to_string().into(),
             (images + &scenario.deployment.digest).into(),
+            tested_code::of_variables(&scenario.deployment).into(),
         ])
     }
 
@@ -109,25 +110,50 @@ impl Executables {
         judged(outcome)
     }
 
-    /// A restore excuses all that came in its time, also what another fault has lost. So the other faults run once more without it.
+    /// A restore excuses all that came in its time, and a database all that it may have held. That includes what another
+    /// fault has lost. So the other faults run once more without the steps that excuse the loss.
     fn look_behind_loss(&self, outcome: Outcome) -> Outcome {
-        let mut steps = outcome.answer.planned().to_vec();
-        steps.retain(|step| !step.act().is_some_and(|act| matches!(act.detail, Detail::RestoreVolumes { .. })));
-
-        let has_other_faults = steps.iter().filter_map(Planned::act).any(|act| act.kind.is_fault());
-        let has_restores = steps.len() < outcome.answer.planned().len();
-        if outcome.verdict != Verdict::DataLoss || !has_restores || !has_other_faults {
+        if outcome.verdict != Verdict::DataLoss {
             return outcome;
         }
 
-        match self.run_plan(&json!({"seed": outcome.seed, "steps": steps})) {
-            Some(Run { outcome: mut without, .. }) if without.verdict == Verdict::SafetyViolation => {
-                without.message +=
-                    "\n  the run itself ended in a data loss, and this is the same run without its restores";
-                without
-            }
-            _ => outcome,
+        let mut steps = outcome.answer.planned().to_vec();
+        steps.retain(|step| !step.act().is_some_and(|act| self.excuses_loss(act, &outcome)));
+
+        let has_other_faults = steps.iter().filter_map(Planned::act).any(|act| act.kind.is_fault());
+        if steps.len() == outcome.answer.planned().len() || !has_other_faults {
+            return outcome;
         }
+
+        let Some(Run { outcome: mut without, .. }) = self.run_plan(&json!({"seed": outcome.seed, "steps": steps}))
+        else {
+            return outcome;
+        };
+        let has_hidden_loss =
+            without.verdict == Verdict::DataLoss && outcome.is_accepted_loss && !without.is_accepted_loss;
+        if without.verdict != Verdict::SafetyViolation && !has_hidden_loss {
+            return outcome;
+        }
+
+        without.message +=
+            "\n  the run itself ended in a data loss, and this is the same run without the steps that excused it";
+        without
+    }
+
+    /// Whether a step is a restore, or hits a database whose loss an HTTP service has inherited.
+    fn excuses_loss(&self, act: &Act, outcome: &Outcome) -> bool {
+        let scenario = self.scenario();
+        let mut stores = scenario.workloads.iter().filter_map(|workload| workload.store());
+        let has_service = stores.any(|(system, _)| system == System::Http);
+
+        let is_holder = |host: &String| {
+            outcome.loss_holders.iter().any(|holder| scenario.service_or_host(holder) == scenario.service_or_host(host))
+        };
+        let hits_holder = match scenario.roles.get(&act.target) {
+            Some(role) => role.on.names().iter().any(is_holder),
+            None => is_holder(&act.target),
+        };
+        matches!(act.detail, Detail::RestoreVolumes { .. }) || has_service && hits_holder
     }
 
     /// Finds out what a failure depends on.

@@ -115,7 +115,6 @@ fn a_merge_keeps_a_failure_whose_seed_passed_in_another_hunt() {
         assert_eq!(merged.status.code(), Some(10), "{merged:?}");
 
         let said = text(&merged.stdout);
-        let warnings = Vec::from_iter(said.lines().filter(|line| line.starts_with("warning: ")));
-        assert_eq!(warnings, [format!("warning: {clean} was interrupted; repeat its command to resume it")]);
+        assert!(said.contains(&format!("vacuous: {clean} was interrupted")), "{said}");
     }
 }

@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use super::hunt::never_reached;
 use crate::base::visible_line;
-use crate::driver::{Replays, Summary, Verdict, counted};
+use crate::driver::{Failed, Replays, Summary, Verdict, counted};
 use crate::harness::report::junit::{self, markup};
 use crate::outcome::totals::Totals;
 use crate::outcome::{Outcome, shell_word};
@@ -62,7 +62,8 @@ impl Case {
         let case = |name: String, failure| Self { group: "hunt".into(), name, failure };
         let failed = totals.first_failures.iter().map(|(name, (scenario, seed))| {
             let storms = counted(summary.failures[name].runs, "storm", "storms");
-            let text = format!("{storms} failed with this signature, first {scenario} with seed {seed}");
+            let title = format!("{storms} failed with this signature, first {scenario} with seed {seed}");
+            let text = with_message(title, &summary.failures[name]);
             let plan = shell_word(&format!("{folder}/{name}/{name}.yaml"));
             let again = format!("{program} run {plan}{flags}");
             case(name.clone(), Some(Failure { kind: name.clone(), text, again }))
@@ -76,6 +77,13 @@ impl Case {
         });
         failed.chain([case("storms without a failure".into(), hollow)]).collect()
     }
+}
+
+/// The text of a case that stands for all runs with one signature. Logs of older releases have no message.
+pub fn with_message(title: String, failed: &Failed) -> String {
+    let mut lines = vec![title];
+    lines.extend(failed.lead.iter().flat_map(|lead| lead.message.clone()));
+    lines.join("\n")
 }
 
 /// Cases by their groups, in the order of names.
@@ -131,13 +139,13 @@ pub fn markdown(cases: &[Case]) -> String {
             (group, cases.len() as u64, failed as u64)
         })
         .collect();
-    told(cases, &rows)
+    markdown_with_totals(cases, &rows)
 }
 
 /// A hunt as Markdown: each signature once, all storms counted, and what was checked, skipped and lost.
 pub fn markdown_with(summary: &Summary, totals: &Totals, replays: &Replays<'_>) -> String {
     let cases = Case::of_hunt(summary, totals, replays);
-    let mut out = told(&cases, &[("hunt", summary.runs, summary.failed())]);
+    let mut out = markdown_with_totals(&cases, &[("hunt", summary.runs, summary.failed())]);
     out += &coverage(totals);
     for point in never_reached(summary, totals) {
         let _ = writeln!(out, "\nnever reached: {}", markup(&point));
@@ -146,7 +154,7 @@ pub fn markdown_with(summary: &Summary, totals: &Totals, replays: &Replays<'_>) 
 }
 
 /// Failures at length, and a table of groups: how many runs, and how many of them failed.
-fn told(cases: &[Case], rows: &[(&str, u64, u64)]) -> String {
+pub fn markdown_with_totals(cases: &[Case], rows: &[(&str, u64, u64)]) -> String {
     let failed: Vec<(&Case, &Failure)> = cases.iter().filter_map(|case| Some((case, case.failure.as_ref()?))).collect();
     // A hunt that proves nothing has no failed run, and is none without a failure.
     let mut out = match rows.iter().map(|(.., failed)| failed).sum::<u64>().max(u64::from(!failed.is_empty())) {

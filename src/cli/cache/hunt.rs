@@ -114,6 +114,7 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     let spent = hunted.spent;
     found.summary.end_hunt(hunted);
     found.judge(request.enumeration == Some(Enumeration::Whole) && args.shard.is_none());
+    found.summary.require_faults();
     results::write_page(&found, spent, &folder);
 
     let style = Style::new(args.full, args.quiet);

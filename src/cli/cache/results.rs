@@ -32,6 +32,7 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
     }
 
     results.judge(hunts.iter().all(|hunt| hunt.header.is_enumeration));
+    results.summary.require_faults();
     if losses > 0 && hunt::FailOn::of_cache(&args.fail_on).is_some() {
         results.summary.problems.push((Verdict::DataLoss, format!("{} lost data", counted(losses, "run", "runs"))));
     }

@@ -177,7 +177,7 @@ fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judge
 
     // Only a hunt has a log. A range of seeds may well be meant to run without faults.
     if let Some(folder) = request.log {
-        summary.warn_if_fault_free();
+        summary.require_faults();
         write_page(&summary.page(summary.headline(named.name()), Vec::new()), folder);
     }
     let again = named.again(&Input::new(0, request.base.unwrap_or_default()));
@@ -218,12 +218,15 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
             coverage.add(&hunt.header.settings);
         }
         summary.judge(coverage.duties(hunts.iter().all(|hunt| hunt.header.is_enumeration)));
-        summary.warn_if_fault_free();
+        summary.require_faults();
 
         if let Some(into) = &into {
             write_page(&summary.page(summary.headline(name), Vec::new()), into);
         }
-        results.cases.push(ci::Case { group: (*name).into(), name: "runs without a failure".into(), failure: None });
+        if summary.runs > summary.failed() {
+            let passed = ci::Case { group: (*name).into(), name: "runs without a failure".into(), failure: None };
+            results.cases.push(passed);
+        }
 
         let folders: Vec<String> = args.folders.iter().map(|folder| shell_word(&folder.to_string_lossy())).collect();
         let again = format!("{} merge {}", os::program(), folders.join(" "));
@@ -254,12 +257,14 @@ fn conclude(summary: &Summary, scenario: &str, folder: Option<&Path>, again: &st
             continue;
         }
 
-        let text = format!("{verdict} in {} of an earlier command", counted(*runs, "run", "runs"));
+        let title = format!("{verdict} in {} of an earlier command", counted(*runs, "run", "runs"));
         if audience.format == Format::Json {
-            os::err(&format!("{signature}: {text}\n"));
+            os::err(&format!("{signature}: {title}\n"));
         }
+        let text = ci::with_message(title, failed);
         cases.push(case(signature.clone(), text, replays.command(signature).unwrap_or_else(|| again.into())));
     }
+    audience.results.totals.push((scenario.into(), summary.runs, summary.failed()));
     audience.results.add_notes(scenario, &summary.notes());
 
     match audience.format {

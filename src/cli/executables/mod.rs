@@ -165,12 +165,9 @@ impl Named {
             os::out(&outcome.text(self.name(), Verbosity::Brief));
         }
 
-        let deterministic = outcomes.len() - failed.len();
-        os::out(&format!(
-            "{}: {deterministic} of {} seeds are deterministic\n",
-            visible_line(self.name()),
-            outcomes.len()
-        ));
+        let differing = failed.iter().filter(|outcome| outcome.verdict == Verdict::Nondeterministic).count();
+        let counts = check::counts(outcomes.len(), differing, failed.len() - differing);
+        os::out(&format!("{}: {counts}\n", visible_line(self.name())));
         if let ([one], []) = (&outcomes[..], &failed[..]) {
             os::out(&format!("trace {}\n", one.trace_hash()));
         }
@@ -187,6 +184,8 @@ fn refuse(flag: &str, is_given: bool) -> Result<(), String> {
 #[derive(Default)]
 struct Results {
     cases: Vec<ci::Case>,
+    /// Each scenario with its runs and its failed runs, if it had many. A case may then stand for several runs, or for none.
+    totals: Vec<(String, u64, u64)>,
     /// The warnings of each scenario, and what it has covered.
     notes: String,
 }
@@ -199,10 +198,18 @@ impl Results {
         }
     }
 
+    fn markdown(&self) -> String {
+        if self.totals.is_empty() {
+            return ci::markdown(&self.cases);
+        }
+        let rows = Vec::from_iter(self.totals.iter().map(|(name, runs, failed)| (name.as_str(), *runs, *failed)));
+        ci::markdown_with_totals(&self.cases, &rows)
+    }
+
     fn print(&self, format: Format) {
         match format {
             Format::Junit => os::out(&ci::junit_with_output(&self.cases, "coverage", &self.notes)),
-            Format::Markdown => os::out(&(ci::markdown(&self.cases) + &ci::preformatted(&self.notes))),
+            Format::Markdown => os::out(&(self.markdown() + &ci::preformatted(&self.notes))),
             Format::Text | Format::Json => {}
         }
     }

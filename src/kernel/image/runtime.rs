@@ -14,7 +14,7 @@ use stormglass_lab::world::disk::{Attributes, Disks};
 pub use super::archive::{cached as cached_archive, read as read_archive, read_file as read_archive_file};
 pub use super::export::export;
 pub use super::shared::{Copies, SharedImage};
-use super::tree::{Content, EPOCH, Entry};
+use super::tree::{Content, EPOCH, Entry, Tree};
 use super::{Data, Image, paths};
 use crate::container::volumes::mode_for_group;
 use crate::file_mode::DIRECTORY;
@@ -80,6 +80,19 @@ pub fn snapshot(source: &std::path::Path, at: &str) -> io::Result<Image> {
     let mut image = Image::default();
     paths::copy(image.change(), source, at)?;
     Ok(image)
+}
+
+/// The paths of all entries of an image.
+pub fn paths_in(image: &Image) -> impl Iterator<Item = &str> {
+    image.tree.entries().map(|(path, _)| path.as_str())
+}
+
+/// A digest of an image's settings, and of those of its files and links that count. Their times and the directories are left out.
+pub fn digest_of_files(image: &Image, counts: impl Fn(&str) -> bool) -> String {
+    let files = image.tree.entries().filter(|(path, entry)| !entry.is_directory() && counts(path));
+    let tree = Tree::of(files.map(|(path, entry)| (path.clone(), Entry { modified: EPOCH, ..entry.clone() })));
+
+    Image { tree: Arc::new(tree), digest: Arc::default(), ..image.clone() }.digest().into()
 }
 
 /// The files of a volume that the kubelet provides, as its atomic writer lays them out. Each has its path and its mode.

@@ -19,7 +19,7 @@ use super::restores::Timed;
 use super::sets::Sets;
 use super::stalls::{self, Stall};
 use super::transactions::Transactions;
-use super::{evidence, registers};
+use super::{Loss, evidence, registers};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -64,7 +64,7 @@ pub struct Operations {
     ends: Vec<SimTime>,
     /// Whether a restore excuses what it may have undone. The caller then asks for the losses.
     pub excuses_restores: bool,
-    pub losses: RefCell<Vec<String>>,
+    pub losses: RefCell<Vec<Loss>>,
     /// The violations that built-in workloads have found, with the numbers of the operations that show them.
     pub findings: Vec<(Finding, Vec<usize>)>,
     /// By program and `process`.
@@ -256,7 +256,7 @@ impl Operations {
         let restores = if self.excuses_restores { reporter.restores() } else { Vec::new() };
         let timed = Timed { all: &all, ends: &self.ends };
         let (mut problems, loss) = timed.excuse(problems, &restores, |all| self.problems(all).0);
-        self.losses.borrow_mut().extend(loss);
+        self.losses.borrow_mut().extend(loss.map(Loss::of_restore));
         if !self.losses.borrow().is_empty() {
             reporter.count("writes between a snapshot and its restore", timed.excused_writes(&restores));
         }

@@ -25,6 +25,7 @@ use stormglass_lab::sim::Reporter;
 pub use self::evidence::OLD_REGISTERS;
 pub use self::history::Begun;
 use self::history::Operations;
+pub use self::restores::Loss;
 pub use self::sdk::Sdk;
 pub use self::stalls::Stall;
 pub use self::transactions::Isolation;
@@ -72,8 +73,8 @@ impl Reports {
         self.operations.borrow_mut().excuses_restores = true;
     }
 
-    /// What the restores have taken back, once the history has been checked.
-    pub fn losses(&self) -> Vec<String> {
+    /// What restores and settings have taken, once the history has been checked.
+    pub fn losses(&self) -> Vec<Loss> {
         self.operations.borrow().losses.borrow().clone()
     }
 
@@ -104,9 +105,9 @@ impl Reports {
         self.operations.borrow_mut().findings.push((finding, evidence));
     }
 
-    /// Takes a loss from a built-in workload, which a restore explains.
-    pub fn add_loss(&self, text: String) {
-        self.operations.borrow().losses.borrow_mut().push(text);
+    /// Takes a loss from a built-in workload, which a restore or a setting explains.
+    pub fn add_loss(&self, loss: Loss) {
+        self.operations.borrow().losses.borrow_mut().push(loss);
     }
 
     /// The setup has ended: from now on, the operations are those of the clients.

@@ -9,6 +9,20 @@ use stormglass_lab::base::SimTime;
 use super::calls::{Answer, Recorded, is_ok};
 use super::record::Problem;
 
+/// Acknowledged writes that are gone, and whose loss is no violation.
+#[derive(Clone)]
+pub struct Loss {
+    pub text: String,
+    /// The hosts that held the writes, and whose settings allow their loss. There is none after a restore.
+    pub holders: Vec<String>,
+}
+
+impl Loss {
+    pub const fn of_restore(text: String) -> Self {
+        Self { text, holders: Vec::new() }
+    }
+}
+
 /// The operations, with the time at which each has ended.
 pub struct Timed<'a> {
     pub all: &'a [Recorded],

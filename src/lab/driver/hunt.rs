@@ -77,8 +77,8 @@ pub struct Hunted<Outcome> {
     pub history: Vec<Past>,
     /// The run that could not be carried out, and ended it.
     pub void: Option<Finished<Outcome>>,
-    /// Whether it was stopped from outside.
-    pub interruption: Option<Interruption>,
+    /// If it has ended before its limits, the sentence that says so. It is then no pass.
+    pub interruption: Option<String>,
     /// Whether it has ended because two boots have failed the same way.
     pub cannot_boot: bool,
     /// What its enumeration has covered, if it has one.
@@ -100,14 +100,6 @@ enum Ticket {
     Nobody,
     Guide(Choice),
     Enumerator(enumeration::Ticket),
-}
-
-/// A hunt that was stopped from outside, with a sentence that says so.
-pub enum Interruption {
-    /// It was given a range of seeds, and has not run them all. So it is no pass.
-    SeedsLeft(String),
-    /// It has not used all its time. The user may have meant that.
-    Early(String),
 }
 
 /// What a log has of the hunt that is resumed.
@@ -249,7 +241,7 @@ pub fn hunt<S: SystemUnderTest>(
     let mut interruption = request.interruption(done);
     if has_seeds_left && !has_failed.load(Ordering::Relaxed) {
         let why = "the enumeration ended before its last try; repeat its command to resume it, with a longer --for if it has one";
-        interruption = Some(Interruption::SeedsLeft(why.into()));
+        interruption = Some(why.into());
     }
     Ok(Hunted { spent: budget.spent(), history, void, interruption, cannot_boot: boots.are_hopeless(), sites })
 }
@@ -273,22 +265,18 @@ fn inserted<T>(
 }
 
 impl Hunt<'_> {
-    fn interruption(&self, done: u64) -> Option<Interruption> {
+    fn interruption(&self, done: u64) -> Option<String> {
         if !(self.execution.interrupted)() {
             return None;
         }
         let Some(seeds) = self.seeds.filter(|_| self.enumeration.is_none()) else {
-            return Some(Interruption::Early(format!(
-                "the hunt was interrupted after {}",
-                counted(done, "run", "runs")
-            )));
+            let runs = counted(done, "run", "runs");
+            return Some(format!("the hunt was interrupted after {runs}; repeat its command to resume it"));
         };
 
         let all = seeds.saturating_mul(self.storms.len() as u64);
         let own = self.limits.shard.map_or(all, |shard| shard.count(all));
-        (done < own).then(|| {
-            Interruption::SeedsLeft(format!("it was interrupted after {done} of its {}", counted(own, "run", "runs")))
-        })
+        (done < own).then(|| format!("it was interrupted after {done} of its {}", counted(own, "run", "runs")))
     }
 
     fn header(&self) -> Header {

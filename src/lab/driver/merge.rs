@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::de::IgnoredAny;
 
 use super::enumeration::SiteCoverage;
-use super::header::Header;
+use super::header::{Header, SystemKind};
 use super::hunt::Entry;
 use super::system::Record;
 use crate::base::Seed;
@@ -34,8 +34,6 @@ pub struct Merged<R> {
     pub took: Duration,
     /// What is missing. With any of these, the result is vacuous.
     pub gaps: BTreeSet<String>,
-    /// Whole hunts that were stopped before their time was over. The user may have meant that, so they are no gaps.
-    pub stopped: Vec<PathBuf>,
     /// What the user should know, and may have meant.
     pub warnings: BTreeSet<String>,
     /// What their enumerations have covered, if they have any.
@@ -90,11 +88,11 @@ pub fn merge<R: Record>(hunts: &[&LoggedHunt], into: Option<&Path>) -> Result<Me
         runs: Vec::new(),
         took: Duration::ZERO,
         gaps: missing_shards(hunts),
-        stopped: Vec::new(),
         warnings: BTreeSet::new(),
         sites: None,
     };
     merged.note_mixed_shards(hunts);
+    merged.note_mixed_hunts(hunts);
 
     // Another build or planted bug can end the same seed differently. The key tells the two apart, so a pass hides no failure.
     let mut runs = BTreeMap::new();
@@ -149,13 +147,29 @@ impl<R> Merged<R> {
                         && hunt.header.contents.is_some()
                         && other.header.contents != hunt.header.contents
                 };
+                let has_other_build = peers.iter().all(|other| other.header.digest != hunt.header.digest);
+
                 if peers.iter().all(has_other_contents) {
-                    self.gaps
-                        .insert(format!("{both} are shards of different scenarios or images; run the older one again"));
-                } else if peers.iter().all(|other| other.header.digest != hunt.header.digest) {
+                    self.gaps.insert(format!(
+                        "{both} are shards of different scenarios, images or mounted files; run the older one again"
+                    ));
+                } else if has_other_build && hunt.header.system() == SystemKind::Cache {
+                    // The cache is part of this program, so another build is other code under test.
+                    self.gaps.insert(format!("{both} are shards of different builds; run the older one again"));
+                } else if has_other_build {
                     self.warnings.insert(format!("{both} are shards of different builds or scenarios"));
                 }
             }
+        }
+    }
+
+    /// The user names each whole hunt, and may well add up those of several nights. Hunts of the cache differ in their storms.
+    fn note_mixed_hunts(&mut self, hunts: &[&LoggedHunt]) {
+        let of_programs = hunts.iter().filter(|hunt| hunt.header.system() == SystemKind::Executables);
+        let versions = BTreeSet::from_iter(of_programs.filter_map(|hunt| hunt.header.contents.as_ref())).len();
+
+        if versions > 1 && hunts.iter().any(|hunt| hunt.shard().is_none()) {
+            self.warnings.insert(format!("these hunts have tested {versions} versions of the scenario or of its code"));
         }
     }
 
@@ -168,10 +182,8 @@ impl<R> Merged<R> {
             if missing > 0 {
                 self.gaps.insert(format!("{folder} did not do {missing} of its runs; run its hunt again, to the end"));
             }
-        } else if !has_ended && (hunt.shard().is_some() || hunt.header.seeds.is_some()) {
-            self.gaps.insert(format!("{folder} was interrupted; run its hunt again, to the end"));
         } else if !has_ended {
-            self.stopped.push(hunt.folder.clone());
+            self.gaps.insert(format!("{folder} was interrupted; run its hunt again, to the end"));
         }
     }
 }

@@ -25,11 +25,14 @@ pub use self::screen::Screen;
 pub use self::text::{Length, Replays};
 pub use self::verdict::Verdict;
 use crate::base::Seed;
-use crate::driver::{Hunted, Interruption, OnExt4, SiteCoverage};
+use crate::driver::{Hunted, OnExt4, SiteCoverage};
 use crate::harness::report::hunt::Learning;
 use crate::sim::covered::Covered;
 use crate::sim::gaps::Gaps;
 use crate::sim::tally::StormTally;
+
+/// The signature of a data loss that its scenario accepts. Any other data loss fails a hunt.
+pub const ACCEPTED_LOSS: &str = "accepted-data-loss";
 
 /// The runs that have one failure signature.
 #[derive(Debug, Default)]
@@ -38,6 +41,8 @@ pub struct Failed {
     pub verdict: Verdict,
     /// Whether only a server has failed in them that the user depends on.
     pub is_of_dependency: bool,
+    /// Whether they have lost only what their scenario accepts.
+    pub is_accepted_loss: bool,
     /// Their number.
     pub runs: u64,
     /// The lowest of their seeds, with its variation.
@@ -64,7 +69,7 @@ pub struct Injected {
 /// The failures that have a signature and a folder, and do not fail their command.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Tolerance {
-    /// A loss that a restore or a setting allows.
+    /// A loss that the scenario accepts.
     pub data_loss: bool,
     /// Any other failure of a server that the user depends on.
     pub dependencies: bool,
@@ -72,10 +77,10 @@ pub struct Tolerance {
 
 impl Tolerance {
     /// Whether a run that has ended so fails its command.
-    pub fn fails(self, verdict: Verdict, is_of_dependency: bool) -> bool {
+    pub fn fails(self, verdict: Verdict, is_accepted_loss: bool, is_of_dependency: bool) -> bool {
         match verdict {
             Verdict::Pass => false,
-            Verdict::DataLoss => !self.data_loss,
+            Verdict::DataLoss => !(is_accepted_loss && self.data_loss),
             _ => !(is_of_dependency && self.dependencies),
         }
     }
@@ -123,7 +128,7 @@ pub struct Summary {
     excused: u64,
     /// The seeds that were left out.
     skipped: u64,
-    /// Whether a hunt has passed without any fault.
+    /// Whether a hunt has had neither a failure nor a fault.
     is_fault_free: bool,
 }
 
@@ -188,6 +193,7 @@ impl Summary {
             failed.verdict = self.rules.most_severe([failed.verdict, record.verdict]);
             // One run that blames the user's own service is enough.
             failed.is_of_dependency = record.is_of_dependency && (failed.runs == 0 || failed.is_of_dependency);
+            failed.is_accepted_loss = signature == ACCEPTED_LOSS;
             failed.runs += 1;
             failed.lowest = least(failed.lowest.take(), Some(record.seed_and_variation()));
             if let Some(lead) = &record.lead
@@ -211,10 +217,8 @@ impl Summary {
             self.warn("the hunt has ended early, since two boots have failed the same way".into());
         }
 
-        match hunted.interruption {
-            Some(Interruption::SeedsLeft(why)) => self.add_shortfall(why),
-            Some(Interruption::Early(why)) => self.warn(why),
-            None => {}
+        if let Some(why) = hunted.interruption {
+            self.add_shortfall(why);
         }
     }
 
@@ -236,7 +240,7 @@ impl Summary {
 
     /// Whether these runs fail the command.
     pub fn fails(&self, failed: &Failed) -> bool {
-        self.tolerance.fails(failed.verdict, failed.is_of_dependency)
+        self.tolerance.fails(failed.verdict, failed.is_accepted_loss, failed.is_of_dependency)
     }
 
     /// The runs that have failed.

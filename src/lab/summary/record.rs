@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Lead, Verdict};
+use super::{ACCEPTED_LOSS, Lead, Verdict};
 use crate::base::Seed;
 use crate::driver::{self, Input, OnExt4, Small};
 use crate::harness::search::guide::Novelty;
@@ -99,7 +99,7 @@ impl driver::Record for Record {
     }
 
     fn has_failed(&self) -> bool {
-        self.signature.is_some() && self.verdict != Verdict::DataLoss && !self.is_of_dependency
+        self.signature.as_ref().is_some_and(|signature| signature != ACCEPTED_LOSS) && !self.is_of_dependency
     }
 
     fn is_canary(&self) -> bool {

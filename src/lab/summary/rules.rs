@@ -20,7 +20,7 @@ pub struct Rules {
     chances: u64,
     /// The same holds for a kind that the storms of so many runs have named, injected or not.
     chances_if_named: u64,
-    /// So many canaries that nobody notices make a hunt vacuous. Without a number, a missed canary is a warning.
+    /// So many canaries that nobody notices make a hunt vacuous. Without a number, one missed canary does.
     pub most_canaries: Option<u64>,
 }
 
@@ -97,14 +97,16 @@ impl Summary {
         self.judge_canaries();
     }
 
-    /// Warns of a hunt that passes without any fault. Call it after [`Self::judge`].
-    pub fn warn_if_fault_free(&mut self) {
-        self.is_fault_free =
-            self.verdict() == Verdict::Pass && self.storms.effective == 0 && !self.covered.has_faults();
+    /// Makes a hunt vacuous that would pass without any fault. Call it after [`Self::judge`].
+    pub fn require_faults(&mut self) {
+        let has_faults = self.storms.effective > 0 || self.covered.has_faults() || !self.injected.is_empty();
+        self.is_fault_free = self.verdict() == Verdict::Pass && !has_faults;
 
         if self.is_fault_free {
-            let advice = "add `storm: {}` to the scenario";
-            self.warn(format!("no fault was injected, so this hunt says nothing about fault tolerance; {advice}"));
+            let advice = "add `storm: {}` to the scenario, or use `run --seeds`";
+            self.add_shortfall(format!(
+                "no fault was injected, so this hunt says nothing about fault tolerance; {advice}"
+            ));
         }
     }
 
@@ -200,7 +202,8 @@ impl Summary {
             Some(canary) => *canary == Canary::Noticed,
         };
         if !is_noticed {
-            self.warn(format!("{MISSED}, so a pass says nothing about lost data; read the data in `checks`"));
+            let advice = "read the data in `checks`, or name all servers in `may_lose` if they keep none";
+            self.add_shortfall(format!("{MISSED}, so a pass would say nothing about lost data; {advice}"));
         }
 
         let lack = Lack::optional("the loss of data");
@@ -213,7 +216,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::summary::RunRecord;
+    use crate::summary::{ACCEPTED_LOSS, RunRecord};
 
     /// Runs whose storms name these kinds, of which only `kill` acts.
     fn judged(rules: Rules, named: &[&str], runs: u64) -> Summary {
@@ -277,7 +280,7 @@ mod tests {
     fn a_crash_is_worth_shrinking_and_an_allowed_loss_is_not() {
         let mut summary = Summary::new(Rules::PROGRAMS);
         summary.tolerance.data_loss = true;
-        for (verdict, signature) in [(Verdict::DataLoss, "a"), (Verdict::Crash, "b")] {
+        for (verdict, signature) in [(Verdict::DataLoss, ACCEPTED_LOSS), (Verdict::Crash, "b")] {
             let record = RunRecord { verdict, signature: Some(signature.into()), ..RunRecord::default() };
             summary.add(&record, Duration::ZERO);
         }
@@ -286,11 +289,32 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_outranks_missing_evidence_and_an_allowed_loss_does_not() {
-        for (verdict, expected) in [(Verdict::Crash, Verdict::Crash), (Verdict::DataLoss, Verdict::Vacuous)] {
+    fn a_missed_canary_makes_a_hunt_vacuous() {
+        for (canary, expected) in [
+            (Canary::Missed, Verdict::Vacuous),
+            (Canary::Noticed, Verdict::Pass),
+            (Canary::Inconclusive, Verdict::Pass),
+        ] {
+            let mut summary = Summary::new(Rules::PROGRAMS);
+            summary.add(&RunRecord::default(), Duration::ZERO);
+            summary.add(&RunRecord { canary: Some(canary), ..RunRecord::default() }, Duration::ZERO);
+
+            summary.judge(Duties::default());
+            assert_eq!(summary.verdict(), expected);
+        }
+    }
+
+    #[test]
+    fn a_failure_outranks_missing_evidence_and_an_accepted_loss_does_not() {
+        for (verdict, signature, expected) in [
+            (Verdict::Crash, "a", Verdict::Crash),
+            (Verdict::DataLoss, "data-loss", Verdict::DataLoss),
+            (Verdict::DataLoss, ACCEPTED_LOSS, Verdict::Vacuous),
+        ] {
+            let record = RunRecord { verdict, signature: Some(signature.into()), ..RunRecord::default() };
             let mut summary = Summary::new(Rules::PROGRAMS);
             summary.tolerance.data_loss = true;
-            summary.add(&RunRecord { verdict, signature: Some("a".into()), ..RunRecord::default() }, Duration::ZERO);
+            summary.add(&record, Duration::ZERO);
             summary.judge(Duties { must_reach: ["marker".to_owned()].into(), ..Duties::default() });
 
             assert_eq!(summary.verdict(), expected);

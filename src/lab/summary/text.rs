@@ -83,15 +83,19 @@ impl Summary {
         all
     }
 
-    /// The signatures that are worth shrinking, the most severe first. An allowed loss is no bug.
+    /// The signatures that are worth shrinking, the most severe first. An accepted loss is no bug.
     pub fn to_shrink(&self) -> Vec<&String> {
         let mut all = self.ranked_failures();
-        all.retain(|(_, failed)| !self.is_allowed_loss(failed));
+        all.retain(|(_, failed)| !self.is_tolerated_loss(failed));
         all.into_iter().map(|(signature, _)| signature).collect()
     }
 
-    fn is_allowed_loss(&self, failed: &Failed) -> bool {
-        failed.verdict == Verdict::DataLoss && !self.fails(failed)
+    fn is_tolerated_loss(&self, failed: &Failed) -> bool {
+        failed.is_accepted_loss && !self.fails(failed)
+    }
+
+    fn runs_with_tolerated_loss(&self) -> Option<u64> {
+        Some(self.failures.values().find(|failed| self.is_tolerated_loss(failed))?.runs)
     }
 
     fn blocks(&self, replays: &Replays<'_>) -> Vec<Block> {
@@ -127,7 +131,9 @@ impl Summary {
     pub fn headline(&self, scenario: &str) -> String {
         let caveat = if self.is_fault_free { ", but no fault was injected" } else { "" };
         let excused = if self.excused > 0 { format!(", {} excused", self.excused) } else { String::new() };
-        format!("{}: {}, {} failed{excused}{caveat}", visible_line(scenario), runs(self.runs), self.failed())
+        let lost =
+            self.runs_with_tolerated_loss().map(|count| format!(", {count} with an accepted loss")).unwrap_or_default();
+        format!("{}: {}, {} failed{lost}{excused}{caveat}", visible_line(scenario), runs(self.runs), self.failed())
     }
 
     /// What the formats for CI show beside the verdicts.
@@ -203,9 +209,9 @@ impl Summary {
     }
 
     fn loss_line(&self) -> Option<String> {
-        let runs = runs(self.failures.values().find(|failed| self.is_allowed_loss(failed))?.runs);
+        let runs = runs(self.runs_with_tolerated_loss()?);
         Some(format!(
-            "{runs} lost acknowledged writes, as a restore or a setting allows; with --fail-on data-loss, that fails the hunt"
+            "{runs} lost acknowledged writes, as the scenario accepts; with --fail-on data-loss, that fails the hunt"
         ))
     }
 

@@ -52,8 +52,8 @@ impl Play<'_> {
         answer.warnings.extend(answer.machine.differences(&self.scenario.machine));
         answer.warnings.extend(self.stage.role_warnings(&self.session.sim));
         answer.warnings.extend(self.warnings_of_operator());
-        evidence::take_known_losses(&mut losses, &self.scenario.known, &mut answer);
-        let loss = evidence::loss(&losses, &self.session.sim.reporter().restores());
+        evidence::take_known_losses(&mut losses, self.scenario, &mut answer);
+        let loss = evidence::loss(&losses, &self.session.sim.reporter().restores(), self.scenario);
         answer.add_notes(outages.lines().into_iter().chain(loss.clone()).collect());
         if outages.moves() > 0 {
             answer.counts.insert("failovers".into(), outages.moves());
@@ -103,14 +103,27 @@ impl Play<'_> {
         outcome.observed = tests.filter(|tests| tests.is_control()).map(|tests| tests.observed());
         outcome.lasting_troubles = self.lasting_troubles.take();
         outcome.is_of_dependency = self.is_failure_of_dependency(&outcome);
+        outcome.is_accepted_loss =
+            verdict == Verdict::DataLoss && evidence::unaccepted_losers(&losses, self.scenario).is_empty();
+        outcome.loss_holders = losses.into_iter().flat_map(|loss| loss.holders).collect();
         outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
 
         let has_wiped = order.is_canary && self.booted && self.fresh_disks.borrow().is_none();
         let has_data_checks = has_history || !self.scenario.checks.is_empty();
         if has_wiped && has_data_checks {
-            outcome.canary = Canary::of(verdict);
+            outcome.canary = self.judge_canary(&outcome);
         }
         outcome
+    }
+
+    /// A pass is no miss if the check that has noticed the loss may be a known bug, or if no server has data to keep.
+    fn judge_canary(&self, outcome: &Outcome) -> Canary {
+        let may_lose_all = self.stage.servers().iter().all(|host| self.scenario.may_lose_on(host));
+
+        match Canary::of(outcome.verdict) {
+            Canary::Missed if may_lose_all || !outcome.answer.known().is_empty() => Canary::Inconclusive,
+            canary => canary,
+        }
     }
 
     fn warnings_of_operator(&self) -> Vec<String> {

@@ -6,6 +6,7 @@ pub(crate) mod control_plane;
 mod deployed;
 mod image;
 mod load;
+mod losses;
 mod plan;
 mod roles;
 mod secrets;
@@ -92,6 +93,9 @@ pub struct Scenario {
     /// The services, or on Kubernetes the images, whose containers may exit with an error.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) may_crash: BTreeSet<String>,
+    /// The services, sets of pods or servers whose settings may lose acknowledged writes without failing a hunt.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) may_lose: BTreeSet<String>,
     /// The compose services that do some work and then exit with 0. The setup waits for them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) jobs: BTreeSet<String>,

@@ -44,6 +44,7 @@ impl Scenario {
         self.validate_stand_ins()?;
         self.validate_deployment()?;
         self.validate_application()?;
+        self.validate_may_lose()?;
         self.validate_control_plane()?;
         self.validate_boot().map_err(|why| format!("boot: {why}"))?;
         require((Duration::from_millis(1)..=LONGEST).contains(&self.lasting.0), "for: write a time from 1ms to 24h")?;

@@ -80,12 +80,15 @@ fn each_written_fault_must_act() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-fn a_hunt_warns_if_no_check_notices_the_loss_of_all_data() {
-    const WARNING: &str = "no check noticed";
+fn a_hunt_is_vacuous_if_no_check_notices_the_loss_of_all_data() {
+    const MISSED: &str = "no check noticed";
 
     let told = Place::new(LOG).exits(0, "hunt s.yaml --seeds 0..2");
-    assert!(told.contains("the checks noticed a self-test") && !told.contains(WARNING), "{told}");
+    assert!(told.contains("the checks noticed a self-test") && !told.contains(MISSED), "{told}");
 
     let blind = Place::new(&LOG.replace("[sh, /check.sh]", "[sleep, '1']").replace("$STORMGLASS_HISTORY", "/dev/null"));
-    assert_has(&blind.exits(0, "hunt s.yaml --seeds 0..2"), &[WARNING]);
+    assert_has(&blind.exits(13, "hunt s.yaml --seeds 0..2"), &[MISSED]);
+
+    let without_data = Place::new(&(blind.read("s.yaml") + "may_lose: [db]\n"));
+    without_data.exits(0, "hunt s.yaml --seeds 0..2");
 }

@@ -10,6 +10,7 @@ use super::{LOG, Place, assert_has};
 use crate::cli::program;
 
 const LOST: &str = "acknowledged-writes-were-lost";
+const KILL: &str = "steps: [kill: {target: db, restart_after: 100ms}]\n";
 
 fn without_sync() -> String {
     LOG.replace("SYNC: sync", "SYNC: ''")
@@ -65,7 +66,7 @@ fn a_varied_run_is_reproduced_by_its_command() {
 fn a_bug_beside_a_known_one_is_found() {
     let checks = |second: &str| {
         let check = |script: &str| format!("{{hosts: [admin], command: [sh, -c, '{script}']}}");
-        let place = Place::of_client("echo out of stock; exit 1", &format!("checks: [{}]", check(second)));
+        let place = Place::of_client("echo out of stock; exit 1", &format!("{KILL}checks: [{}]", check(second)));
         fs::write(place.0.path().join("known.yaml"), "# Reported.\n- exit-status-1-out-of-stock\n").unwrap();
         place
     };
@@ -155,6 +156,21 @@ fn a_summary_leads_with_its_failure_and_keeps_its_counters_for_the_full_one() {
     assert!(!printed.contains(" injected, and ") && !printed.contains("absent features"), "{printed}");
 
     assert_has(&place.exits(10, "merge failures --full"), &["\n  out of stock\n", " injected, and "]);
+    assert_has(&place.exits(10, "merge failures --format junit"), &["out of stock", "tests=\"1\""]);
+    assert_has(&place.exits(10, "merge failures --format markdown"), &["out of stock", "<td>2</td><td>2</td>"]);
+}
+
+#[test]
+fn a_hunt_that_is_cut_short_is_vacuous() {
+    let place = Place::of_client("true", KILL);
+    let script = r#""$0" hunt s.yaml --for 1h --jobs 1 &
+        until grep -qs '^{"run"' failures/hunt.jsonl || ! kill -0 $!; do sleep 0.1; done
+        kill -TERM $!; wait $!"#;
+
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script]).arg(program().get_program()).current_dir(&place.0);
+    assert_has(&Place::ends(13, shell), &["vacuous: the hunt was interrupted"]);
+    assert_has(&place.exits(13, "merge failures"), &["was interrupted"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
@@ -225,7 +241,7 @@ fn a_log_of_the_first_format_is_not_merged_and_its_folder_takes_a_new_hunt() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn merged_hunts_must_reach_what_each_of_them_asks_for() {
-    let place = Place::of_client("true", "");
+    let place = Place::of_client("true", KILL);
     place.exits(0, "hunt s.yaml --seeds 0..1 --failures first");
 
     fs::write(place.0.path().join("s.yaml"), place.read("s.yaml") + "must_reach: [elected]").unwrap();

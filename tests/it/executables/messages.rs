@@ -42,11 +42,11 @@ fn a_pass_lists_absent_calls_and_unused_faults_only_on_request() {
 }
 
 #[test]
-fn a_hunt_without_faults_says_so() {
+fn a_hunt_without_faults_is_vacuous() {
     let place = Place::of_client("true", "");
 
     for command in ["hunt s.yaml --seeds 0..1", "merge failures"] {
-        assert_has(&place.exits(0, command), &["add `storm: {}`", "s: 1 run, 0 failed, but no fault was injected"]);
+        assert_has(&place.exits(13, command), &["add `storm: {}`", "s: 1 run, 0 failed, but no fault was injected"]);
     }
     assert!(!place.exits(0, "run s.yaml --seeds 0..1").contains("no fault was injected"));
 }

@@ -67,7 +67,7 @@ fn a_restore_is_a_data_loss_that_fails_a_hunt_only_on_request() {
         &["data loss", "snapshot at 5.0", "writes between a snapshot and its restore"],
     );
     assert_has(&place.exits(0, "hunt s.yaml --seeds 0..2 --failures kept"), &["--fail-on data-loss", "0 failed"]);
-    place.exits(20, "run kept/data-loss/data-loss.yaml");
+    place.exits(20, "run kept/accepted-data-loss/accepted-data-loss.yaml");
     place.exits(20, "hunt s.yaml --seeds 0..2 --failures other --fail-on data-loss");
 
     // Without a sync, the snapshot lacks what was acknowledged before it.

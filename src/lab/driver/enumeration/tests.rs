@@ -164,7 +164,7 @@ fn an_interrupted_enumeration_is_no_pass_and_resumes_with_the_tries_that_are_lef
     for most_runs in [1, 8, 21, 30] {
         let folder = tempfile::tempdir().unwrap();
         let (first, hunted) = carry_out(folder.path(), Setting { most_runs, ..WHOLE });
-        assert!(matches!(hunted.interruption, Some(Interruption::SeedsLeft(_))));
+        assert!(hunted.interruption.is_some());
         assert!(!merge::<Line>(&[&find_hunts(&[folder.path().into()]).unwrap()[0]], None).unwrap().gaps.is_empty());
 
         // Only the calm run comes twice.

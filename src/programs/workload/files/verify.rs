@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_kernel::reports::Loss;
 use stormglass_kernel::settings::Settings;
 use stormglass_lab::__private::driver::counted;
 use stormglass_lab::__private::{Finding, Lack};
@@ -239,12 +240,8 @@ impl FileWorkload {
         }
         self.report_foreign_bytes(&findings);
         for (damage, wrong) in by_damage(last(true)) {
-            self.kernel.reports().add_loss(format!(
-                "{} {of_all} are {}{}",
-                wrong.len(),
-                damage.word(),
-                examples(&wrong[..1])
-            ));
+            let text = format!("{} {of_all} are {}{}", wrong.len(), damage.word(), examples(&wrong[..1]));
+            self.kernel.reports().add_loss(Loss::of_restore(text));
             self.reporter.count("files that a restore took back", wrong.len() as u64);
         }
 

@@ -63,9 +63,16 @@ impl StoreWorkload {
         Some(Database { primaries, past })
     }
 
-    /// Those of an HTTP service that promises nothing of its own.
+    /// Whether it is an HTTP service that promises nothing of its own, and may have a database behind it.
+    pub(super) fn inherits_losses(&self) -> bool {
+        let scenario = &self.stage.scenario;
+        let may_have_databases = scenario.is_application() || scenario.workloads.len() > 1;
+        self.system == System::Http && self.settings.promise.is_none() && may_have_databases
+    }
+
+    /// Those whose losses the scenario accepts come first, so that another one is blamed only for what they cannot have lost.
     pub(super) fn databases_behind(&self) -> Vec<Database> {
-        if self.system != System::Http || self.settings.promise.is_some() {
+        if !self.inherits_losses() {
             return Vec::new();
         }
 
@@ -80,6 +87,8 @@ impl StoreWorkload {
             scenario.is_host_of_dependency(host) && may_hold_data && !known.contains(*host)
         };
         all.extend(members.keys().filter(is_unknown).map(|host| self.unknown_database(host)));
+
+        all.sort_by_key(|database| !database.primaries.iter().all(|host| scenario.may_lose_on(host)));
         all
     }
 

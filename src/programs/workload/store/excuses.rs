@@ -2,13 +2,16 @@
 //!
 //! A setting excuses nothing by itself. Its event must have hit a member that the change depended on, before the change was safe.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_lab::__private::steps::{OnDisk, OnProcess, Properties};
 use stormglass_lab::__private::{PastFault, Restore, StepKind};
 use stormglass_lab::base::SimTime;
 
+use super::exchanges::Exchanges;
 use super::failovers::Failover;
 use super::members::{Event, Happening};
 use super::model::Change;
@@ -77,6 +80,8 @@ pub struct Past {
     pub replicated_until: SimTime,
     /// The databases in which an HTTP service may keep its data. What they may lose, that service may lose too.
     pub databases: Vec<Database>,
+    /// Tells which of them a change can have reached.
+    pub exchanges: Rc<RefCell<Exchanges>>,
 }
 
 /// All that has happened to a database, for the workload of a service in front of it.
@@ -115,7 +120,11 @@ impl Loss {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
     Restore,
-    Setting(Allowance),
+    /// The setting of a member that has held the change.
+    Setting {
+        allowance: Allowance,
+        holder: String,
+    },
 }
 
 fn hits(fault: &PastFault, member: &str) -> bool {
@@ -165,13 +174,19 @@ impl Past {
                 }
             };
             if let Some(allowance) = promise.allowances.iter().find(applies) {
-                return Some(Excuse::Setting(allowance.clone()));
+                return Some(Excuse::Setting { allowance: allowance.clone(), holder: member.clone() });
             }
         }
 
-        self.databases.iter().find_map(|Database { primaries, past }| {
-            primaries.iter().find_map(|member| past.excuse(&Change { member: member.clone(), ..change.clone() }, read))
-        })
+        for Database { primaries, past } in &self.databases {
+            for member in primaries {
+                let excuse = past.excuse(&Change { member: member.clone(), ..change.clone() }, read);
+                if excuse.is_some() && self.exchanges.borrow().may_have_reached(member, change) {
+                    return excuse;
+                }
+            }
+        }
+        None
     }
 
     /// What a replica loses makes no difference, unless it becomes the primary.

@@ -1,5 +1,6 @@
 //! The servers of a workload: where each listens, how to log in, and when each has ended or changed its role.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
@@ -118,9 +119,27 @@ impl StoreWorkload {
             }
         }
 
+        if self.inherits_losses() {
+            self.follow_exchanges(sim, &members);
+        }
+
         drop(members);
         self.follow_rivalries();
         sim.after(TICK, move |sim| self.follow_members(sim));
+    }
+
+    fn follow_exchanges(&self, sim: &Sim, members: &BTreeMap<String, Member>) {
+        let mut exchanges = self.exchanges.borrow_mut();
+
+        for (name, member) in members {
+            let node = member.node.as_ref().map(|(node, _)| sim.machine(node).0);
+            let is_shared = |node: &HostId| address_of(&*self.world, *node) == address_of(&*self.world, member.host);
+            exchanges.add_server(name, node.filter(is_shared).unwrap_or(member.host), member.is_present);
+
+            let sees_a_mount = |listener: &Listener| self.kernel.sees_a_mount(member.host, &listener.settings);
+            exchanges.has_mount |= member.is_present && member.listener.as_ref().is_some_and(sees_a_mount);
+        }
+        exchanges.observe(self.world.world_now(), |sender, receiver| self.world.link_counters(sender, receiver).bytes);
     }
 
     /// Finds the process of each member after its restarts. A workload with clients does that when they connect.

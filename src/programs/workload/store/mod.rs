@@ -9,13 +9,14 @@
 //! | `model` | what each key must be |
 //! | `crashes`, `failovers` | the events that can take a write |
 //! | `promise`, `excuses` | which losses the servers' settings allow |
-//! | `databases` | what an HTTP service inherits from its databases |
+//! | `databases`, `exchanges` | what an HTTP service inherits from the databases that it has talked to |
 //! | `survey`, `report` | the final reads, and the findings |
 
 mod client;
 mod configuration;
 mod crashes;
 mod databases;
+mod exchanges;
 mod excuses;
 mod failovers;
 mod load;
@@ -47,6 +48,7 @@ use stormglass_lab::world::engine::World;
 use self::client::Client;
 pub use self::configuration::placeholders;
 pub use self::databases::watchers;
+use self::exchanges::Exchanges;
 pub use self::excuses::Database;
 pub use self::failovers::Failover;
 use self::failovers::Rivalries;
@@ -96,6 +98,7 @@ pub struct StoreWorkload {
     /// Also those that are gone.
     members: RefCell<BTreeMap<String, Member>>,
     events: RefCell<Vec<Event>>,
+    exchanges: Rc<RefCell<Exchanges>>,
     /// The peer that has last said that it leads.
     leading_peer: RefCell<Option<String>>,
     rivalries: RefCell<Rivalries>,
@@ -147,6 +150,7 @@ impl StoreWorkload {
             reporter: sim.reporter(),
             members: RefCell::default(),
             events: RefCell::default(),
+            exchanges: Rc::default(),
             leading_peer: RefCell::default(),
             rivalries: RefCell::default(),
             failed_syncs: RefCell::default(),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_kernel::reports::Loss;
 use stormglass_lab::__private::driver::counted;
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::base::SimTime;
@@ -9,7 +10,7 @@ use stormglass_lab::base::SimTime;
 use super::StoreWorkload;
 use super::excuses::{Excuse, Past, Read};
 use super::model::{Change, Damage};
-use super::promise::Order;
+use super::promise::{Allowance, Order};
 use super::survey::{Scan, Survey, Trouble};
 use super::systems::Role;
 use crate::workload::wire::{Error, brief};
@@ -98,6 +99,7 @@ impl StoreWorkload {
             has_shards: self.has_shards.get(),
             replicated_until: self.set_up_at.get(),
             databases: self.databases_behind(),
+            exchanges: self.exchanges.clone(),
         }
     }
 
@@ -206,20 +208,29 @@ impl StoreWorkload {
     }
 
     fn report_losses(&self, excused: Vec<(Excuse, &Wrong)>) {
-        let mut groups: BTreeMap<Excuse, Vec<&Wrong>> = BTreeMap::new();
+        // By the setting, or none for a restore: the wrong reads, and the members that held their changes.
+        let mut groups: BTreeMap<Option<Allowance>, (Vec<&Wrong>, BTreeSet<String>)> = BTreeMap::new();
         for (excuse, wrong) in excused {
-            groups.entry(excuse).or_default().push(wrong);
+            let (allowance, holder) = match excuse {
+                Excuse::Restore => (None, None),
+                Excuse::Setting { allowance, holder } => (Some(allowance), Some(holder)),
+            };
+            let (group, holders) = groups.entry(allowance).or_default();
+            group.push(wrong);
+            holders.extend(holder);
         }
 
-        for (excuse, group) in groups {
+        for (allowance, (group, holders)) in groups {
             let what = format!("{} lost changes of {} of {} keys", self.system, group.len(), self.keys.borrow().len());
             let example = group[0].line(group[0].missed.last());
 
-            let (why, counted) = match excuse {
-                Excuse::Restore => (String::new(), "keys that a restore took back"),
-                Excuse::Setting(allowance) => (format!("; {allowance}"), "keys whose loss a setting allows"),
+            let (why, counted) = match allowance {
+                None => (String::new(), "keys that a restore took back"),
+                Some(allowance) => (format!("; {allowance}"), "keys whose loss a setting allows"),
             };
-            self.kernel.reports().add_loss(format!("{what}{why}{example}"));
+            self.kernel
+                .reports()
+                .add_loss(Loss { text: format!("{what}{why}{example}"), holders: Vec::from_iter(holders) });
             self.reporter.count(counted, group.len() as u64);
         }
     }

@@ -1,6 +1,6 @@
 //! Which changes each event may take.
 
-use stormglass_lab::base::Seed;
+use stormglass_lab::base::{HostId, Seed};
 
 use super::*;
 
@@ -169,13 +169,20 @@ fn synchronous_replication_excuses_a_failover_only_after_its_own_event() {
 
 #[test]
 fn a_service_may_lose_what_its_database_may_lose_and_no_more() {
-    let behind = |crashed: &str| {
+    let behind = |crashed: &str, bytes_sent: u64| {
+        let mut exchanges = Exchanges::default();
+        exchanges.add_server("a", HostId(0), true);
+        exchanges.add_server("b", HostId(1), false);
+        exchanges.observe(at(30), |_, _| bytes_sent);
+
         let past = past(Trigger::Crash, &[(20, crashed, Happening::Ended(Trigger::Crash))], Vec::new());
-        Past { databases: vec![Database { primaries: vec!["b".into()], past }], ..Past::default() }
+        let databases = vec![Database { primaries: vec!["b".into()], past }];
+        Past { databases, exchanges: Rc::new(exchanges.into()), ..Past::default() }
     };
 
-    assert_eq!(missable(&behind("b"), read_at(40)), [18, 19, 20]);
-    assert_eq!(missable(&behind("a"), read_at(40)), [0; 0]);
+    assert_eq!(missable(&behind("b", 1), read_at(40)), [18, 19, 20]);
+    assert_eq!(missable(&behind("a", 1), read_at(40)), [0; 0]);
+    assert_eq!(missable(&behind("b", 0), read_at(40)), [0; 0]);
 }
 
 #[test]
