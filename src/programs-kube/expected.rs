@@ -6,7 +6,7 @@
 use std::sync::LazyLock;
 
 use jmespath::functions::{ArgumentType, CustomFunction, Signature};
-use jmespath::{Context, Rcvar, Runtime, Variable};
+use jmespath::{Context, Expression, Rcvar, Runtime, Variable};
 use serde_json::Value;
 use stormglass_lab::__private::masked;
 
@@ -17,6 +17,8 @@ const COUNTERS: [&str; 5] =
 pub const HIDDEN_EXPRESSION: &str = "(an expression)";
 /// The most characters of a value in a message.
 const WIDTH: usize = 60;
+/// The parser of JMESPath may call itself for each operator and bracket, so their number bounds its stack.
+const MOST_OPERATORS: usize = 200;
 
 /// It has the standard functions, and the one of Chainsaw's own that tests use most.
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
@@ -44,18 +46,42 @@ pub fn expression_in(text: &str) -> Option<&str> {
     text.strip_prefix('(')?.strip_suffix(')')
 }
 
+/// Counts the punctuation outside of literals and quoted names.
+fn operators_in(expression: &str) -> usize {
+    let mut count = 0;
+    let mut quote = None;
+
+    let mut characters = expression.chars();
+    while let Some(character) = characters.next() {
+        match (quote, character) {
+            (Some(_), '\\') => _ = characters.next(),
+            (Some(open), _) if open == character => quote = None,
+            (None, '\'' | '`' | '"') => quote = Some(character),
+            (None, _) if character.is_ascii_punctuation() => count += 1,
+            _ => {}
+        }
+    }
+    count
+}
+
+fn compile(expression: &str) -> Result<Expression<'static>, String> {
+    if operators_in(expression) > MOST_OPERATORS {
+        return Err(format!("an expression has at most {MOST_OPERATORS} operators"));
+    }
+    RUNTIME.compile(expression).map_err(|error| error.reason.to_string())
+}
+
 /// # Errors
 /// If the expression cannot be read, or does not fit the value.
 pub fn evaluate(expression: &str, value: &Value) -> Result<Value, String> {
-    let compiled = RUNTIME.compile(expression).map_err(|error| error.reason.to_string())?;
-    let found = compiled.search(value).map_err(|error| error.reason.to_string())?;
+    let found = compile(expression)?.search(value).map_err(|error| error.reason.to_string())?;
     serde_json::to_value(&*found).map_err(|error| error.to_string())
 }
 
 /// Whether [`evaluate`] can read an expression, and has each of its functions.
 pub fn is_supported(expression: &str) -> bool {
     let is_of_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    if RUNTIME.compile(expression).is_err() {
+    if compile(expression).is_err() {
         return false;
     }
 
@@ -226,5 +252,15 @@ mod tests {
         assert!(is_supported("length(items[?contains(name, 'x(')]) > `1`"));
         assert!(!is_supported("x_k8s_exists(a)"));
         assert!(!is_supported("$values.name"));
+    }
+
+    #[test]
+    fn an_expression_that_would_overflow_the_stack_is_refused() {
+        let nested = |depth: usize| format!("{}a{}", "(".repeat(depth), ")".repeat(depth));
+
+        assert!(is_supported(&nested(20)));
+        assert!(is_supported(&format!("a == '{}'", "+".repeat(20_000))));
+        assert!(!is_supported(&nested(20_000)));
+        assert!(evaluate(&("!".repeat(20_000) + "a"), &store()).is_err());
     }
 }

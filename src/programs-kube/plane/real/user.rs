@@ -29,6 +29,8 @@ pub enum Write {
     Apply,
     /// Merges it into the existing object.
     Patch,
+    /// The same for the object's subresource `status`.
+    PatchStatus,
     /// Replaces the existing object.
     Update,
 }
@@ -125,6 +127,7 @@ impl User {
             }
             (_, None) => return Err(Setback { why: "the object does not exist".into(), is_final: false }),
             (Write::Apply | Write::Patch, _) => self.send(&collection, Method::PATCH, name, object).await,
+            (Write::PatchStatus, _) => self.send(&collection, Method::PATCH, &format!("{name}/status"), object).await,
             (Write::Update, Some(old)) => {
                 let mut new = object.clone();
                 new["metadata"]["resourceVersion"] = old["metadata"]["resourceVersion"].clone();
@@ -134,10 +137,12 @@ impl User {
         Ok(sent?)
     }
 
-    async fn send(&self, collection: &Collection, method: Method, name: &str, body: &Value) -> Result<(), Refusal> {
+    /// `target` is the name of the object, which a subresource may follow.
+    async fn send(&self, collection: &Collection, method: Method, target: &str, body: &Value) -> Result<(), Refusal> {
+        let name = target.split('/').next().unwrap_or_default();
         writes::announce_change(&method, &collection.known.resource.plural, if name.is_empty() { "-" } else { name });
 
-        let end = if method == Method::POST { String::new() } else { format!("/{name}") };
+        let end = if method == Method::POST { String::new() } else { format!("/{target}") };
         let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
         self.api.write(method, &format!("{}{end}", collection.path), media_type, body).await.map(drop)
     }

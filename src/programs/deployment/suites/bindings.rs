@@ -1,18 +1,23 @@
 //! The expressions in Chainsaw's files. A text in parentheses is JMESPath, in which `$NAME` stands for a binding.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use serde_json::{Value, json};
 use stormglass_programs_kube::expected::{evaluate, expression_in, is_supported};
 
 use crate::deployment::yaml::Node;
 
+/// The most bytes of an expression with its bindings. Each binding may be twice as large as the one before it.
+const LONGEST_EXPRESSION: usize = 256 << 10;
+
+/// By name: the value, as a literal of JMESPath.
 #[derive(Clone)]
-pub struct Bindings(BTreeMap<String, Value>);
+pub struct Bindings(BTreeMap<String, Rc<str>>);
 
 impl Bindings {
     pub fn of_namespace(namespace: &str) -> Self {
-        Self(BTreeMap::from([("namespace".into(), namespace.into())]))
+        Self(BTreeMap::from([("namespace".into(), literal(&namespace.into()))]))
     }
 
     /// With those under the key `bindings` of this node. One whose value only Chainsaw knows stays unbound.
@@ -22,7 +27,7 @@ impl Bindings {
         for binding in node.items_at("bindings") {
             let Ok(Some(name)) = binding.text_at("name") else { continue };
             match binding.get("value").and_then(|value| all.fill(&value.json())) {
-                Some(value) => all.0.insert(name.into(), value),
+                Some(value) => all.0.insert(name.into(), literal(&value)),
                 None => all.0.remove(name),
             };
         }
@@ -40,8 +45,11 @@ impl Bindings {
 
             for piece in pieces {
                 let end = piece.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(piece.len());
-                let literal = self.0.get(&piece[..end])?.to_string().replace('`', "\\`");
-                bound += &format!("`{literal}`{}", &piece[end..]);
+                bound += self.0.get(&piece[..end])?;
+                bound += &piece[end..];
+                if bound.len() > LONGEST_EXPRESSION {
+                    return None;
+                }
             }
         }
         Some(bound).filter(|bound| is_supported(bound))
@@ -90,6 +98,10 @@ impl Bindings {
             None => Some(format!("{each}{}", unescaped(own))),
         }
     }
+}
+
+fn literal(value: &Value) -> Rc<str> {
+    format!("`{}`", value.to_string().replace('`', "\\`")).into()
 }
 
 /// Between two backslashes, a text is no expression.

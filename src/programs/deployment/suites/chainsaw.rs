@@ -7,6 +7,7 @@ use stormglass_programs_kube::Write;
 use stormglass_programs_kube::expected::HIDDEN_EXPRESSION;
 
 use super::bindings::Bindings;
+use super::keys::{REFERENCE, chainsaw as keys};
 use super::{Reader, identity_of, items_of, objects_in};
 use crate::deployment::changes::{Action, InNamespace};
 use crate::deployment::manifests::collect_of_test;
@@ -28,16 +29,20 @@ pub fn read(file: &Path, reader: &mut Reader<'_>) -> Result<(), String> {
             reader.warn(&test, "the test has `skip`, so it is left out");
             continue;
         }
+        if let Some(cluster) = spec.get("cluster") {
+            reader.warn(cluster, "the test on another cluster is left out");
+            continue;
+        }
 
         reader.begin_test(test.required("metadata")?.required("name")?.text()?, spec.text_at("namespace")?);
-        for key in ["clusters", "namespaceTemplate"] {
-            if let Some(node) = spec.get(key) {
-                reader.leave_out(node, format_args!("`{key}`"));
-            }
-        }
+        reader.check_keys(&test, &keys::DOCUMENT)?;
+        reader.check_keys(spec, &keys::TEST)?;
 
         // Each scenario runs the whole test with bindings of its own.
         let scenarios = spec.items_at("scenarios");
+        if let Some(first) = scenarios.first() {
+            reader.check_keys(first, &keys::SCENARIO)?;
+        }
         for later in scenarios.iter().skip(1) {
             reader.warn(later, "this scenario of the test is left out");
         }
@@ -45,6 +50,7 @@ pub fn read(file: &Path, reader: &mut Reader<'_>) -> Result<(), String> {
 
         let is_template = spec.flag_at("template")?.unwrap_or(true);
         for step in spec.items_at("steps") {
+            let is_template = step.flag_at("template")?.unwrap_or(is_template);
             read_step(step, &Scope { bindings: bindings.with(step), is_template }, reader)?;
         }
     }
@@ -65,10 +71,20 @@ fn read_step(step: &Node, scope: &Scope, reader: &mut Reader<'_>) -> Result<(), 
         return Ok(());
     }
 
+    reader.check_keys(step, &keys::STEP)?;
+
     if let Some(used) = step.get("use") {
+        reader.check_keys(used, &keys::USE)?;
+        if let Some(with) = used.get("with") {
+            reader.check_keys(with, &keys::WITH)?;
+        }
+
         let path = used.required("template")?;
         for template in reader.objects_at(path, path.text()?)?.unwrap_or_default() {
             let spec = template.required("spec")?;
+            reader.check_keys(&template, &keys::DOCUMENT)?;
+            reader.check_keys(spec, &keys::STEP_TEMPLATE)?;
+
             // The bindings of a template are defaults, which may in turn use those of its caller.
             let with = used.get("with").unwrap_or(used);
             let bindings = scope.bindings.with(with).with(spec).with(with);
@@ -81,7 +97,12 @@ fn read_step(step: &Node, scope: &Scope, reader: &mut Reader<'_>) -> Result<(), 
 /// `catch` runs only after a failure, so it is no part of the test's work.
 fn read_operations(step: &Node, scope: &Scope, reader: &mut Reader<'_>) -> Result<(), String> {
     for entry in step.items_at("try").iter().chain(step.items_at("finally")) {
-        for (kind, operation) in entry.entries()?.into_iter().filter(|(key, _)| !OPTIONS.contains(key)) {
+        for (kind, operation) in entry.entries()? {
+            if OPTIONS.contains(&kind) {
+                reader.check_key(kind, operation, &keys::OPTIONS);
+                continue;
+            }
+
             let is_template = operation.flag_at("template")?.unwrap_or(scope.is_template);
             let scope = Scope { bindings: scope.bindings.with(operation), is_template };
 
@@ -110,7 +131,12 @@ fn read_operation(kind: &str, operation: &Node, scope: &Scope, reader: &mut Read
         return Ok(());
     }
 
+    check_operation(kind, operation, reader)?;
+    let subresource = operation.text_at("subresource")?.filter(|name| !name.is_empty());
+
     match kind {
+        "patch" if subresource == Some("status") => read_write(Some(Write::PatchStatus), operation, scope, reader)?,
+        _ if subresource.is_some() => reader.leave_out(operation, format_args!("the `{kind}` of that subresource")),
         "apply" | "create" => read_write(Some(Write::Apply), operation, scope, reader)?,
         "patch" => read_write(Some(Write::Patch), operation, scope, reader)?,
         "update" => read_write(Some(Write::Update), operation, scope, reader)?,
@@ -142,6 +168,31 @@ fn read_operation(kind: &str, operation: &Node, scope: &Scope, reader: &mut Read
             reader.warn(operation, format_args!("the `{kind}` only prints, and is left out"))
         }
         _ => reader.leave_out(operation, format_args!("the `{kind}`")),
+    }
+    Ok(())
+}
+
+/// Warns of the parts of an operation that do not act.
+fn check_operation(kind: &str, operation: &Node, reader: &mut Reader<'_>) -> Result<(), String> {
+    let known = match kind {
+        "apply" | "create" | "patch" | "update" => keys::WRITE,
+        "delete" => keys::DELETE,
+        "assert" | "error" => keys::ASSERTION,
+        "wait" => keys::WAIT,
+        "sleep" => keys::SLEEP,
+        "script" | "command" => keys::COMMAND,
+        _ => return Ok(()),
+    };
+    reader.check_keys(operation, &known)?;
+
+    if let Some(reference) = operation.get("ref") {
+        reader.check_keys(reference, &REFERENCE)?;
+    }
+    // Each write must succeed anyway.
+    for expectation in operation.items_at("expect") {
+        if !expectation.json().to_string().contains("$error") {
+            reader.warn(expectation, format_args!("the `expect` of the `{kind}` is left out"));
+        }
     }
     Ok(())
 }

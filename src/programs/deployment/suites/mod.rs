@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `chainsaw`, `kuttl` | the files of each tool |
 //! | `bindings` | the expressions in Chainsaw's files |
+//! | `keys` | which keys act |
 //!
-//! Each step that cannot be read gets a warning with its file and its line.
+//! Each step, key and file that does not act gets a warning with its place.
 
 mod bindings;
 mod chainsaw;
+mod keys;
 mod kuttl;
 #[cfg(test)]
 mod tests;
@@ -19,14 +21,21 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use self::keys::Idle;
 use super::Deployment;
 use super::changes::{Action, InNamespace};
 use super::yaml::{self, Node};
+use crate::scenario::{read_text, tidy};
 
 /// The commands of kubectl that a test may run. The others only print, or need a file or a container.
 const VERBS: [&str; 9] = ["annotate", "create", "delete", "label", "patch", "rollout", "scale", "set", "wait"];
 /// A namespace's name has at most 63 characters, and a number may follow this part.
 const LONGEST_NAME: usize = 56;
+/// The files that configure a whole suite, and how many folders above a test they are looked for.
+const CONFIGURATIONS: [&str; 2] = [".chainsaw.yaml", "kuttl-test.yaml"];
+const CONFIGURATION_LEVELS: usize = 5;
+/// kuttl fills in the files with this ending.
+const TEMPLATE_ENDING: &str = ".gotmpl.yaml";
 
 pub struct Test {
     pub name: String,
@@ -85,14 +94,40 @@ pub fn read(
     is_taken: &dyn Fn(&str) -> bool,
     deployment: &mut Deployment,
 ) -> Result<Vec<Test>, String> {
-    let mut reader = Reader { deployment, namespace, is_taken, tests: Vec::new(), has_gap: false };
+    let mut reader = Reader {
+        deployment,
+        folder: if path.is_file() { path.with_file_name("") } else { path.into() },
+        namespace,
+        is_taken,
+        tests: Vec::new(),
+        has_gap: false,
+        idle: Idle::default(),
+        files: BTreeSet::new(),
+    };
 
     if path.is_file() {
         chainsaw::read(path, &mut reader)?;
     } else {
         kuttl::read(path, &mut reader)?;
     }
+
+    reader.deployment.warnings.extend(reader.idle.warnings());
+    if let Some(file) = configuration_above(&reader.folder) {
+        let warning = format!("{}: the configuration of the suite is left out", file.display());
+        reader.deployment.warnings.insert(warning);
+    }
     Ok(reader.tests)
+}
+
+/// The nearest one within the checkout.
+fn configuration_above(test: &Path) -> Option<PathBuf> {
+    for folder in test.ancestors().take(CONFIGURATION_LEVELS) {
+        let found = CONFIGURATIONS.iter().map(|name| folder.join(name)).find(|file| file.is_file());
+        if found.is_some() || folder.join(".git").exists() {
+            return found;
+        }
+    }
+    None
 }
 
 /// The object with only its type, its namespace, and its name or else its labels.
@@ -108,12 +143,17 @@ pub fn identity_of(InNamespace { object, namespace }: InNamespace) -> InNamespac
 /// What the readers of both formats add their steps to.
 struct Reader<'a> {
     deployment: &'a mut Deployment,
+    /// The folder of the test. All relative paths start there, also those in a step template.
+    folder: PathBuf,
     /// The one that the scenario names.
     namespace: Option<&'a str>,
     is_taken: &'a dyn Fn(&str) -> bool,
     tests: Vec<Test>,
     /// Whether a step of the present test is left out.
     has_gap: bool,
+    idle: Idle,
+    /// The files whose objects were asked for.
+    files: BTreeSet<PathBuf>,
 }
 
 impl Reader<'_> {
@@ -162,7 +202,7 @@ impl Reader<'_> {
             return Ok(None);
         }
 
-        let whole = path.file.path.with_file_name("").join(written);
+        let whole = self.folder.join(written);
         let pattern = whole.file_name().unwrap_or_default().to_string_lossy();
         let mut files = BTreeSet::from([whole.clone()]);
         if whole.is_dir() {
@@ -180,9 +220,30 @@ impl Reader<'_> {
 
         let mut objects = Vec::new();
         for file in files {
-            objects.extend(objects_in(&file).map_err(|why| path.error(why))?);
+            objects.extend(self.objects_in(&file).map_err(|why| path.error(why))?);
         }
         Ok(Some(objects))
+    }
+
+    /// The objects in a file. A template of kuttl is left out if it needs more than the test's namespace.
+    fn objects_in(&mut self, file: &Path) -> Result<Vec<Node>, String> {
+        self.files.insert(tidy(file));
+        if !file.to_string_lossy().ends_with(TEMPLATE_ENDING) {
+            return objects_in(file);
+        }
+
+        let mut text = read_text(file)?;
+        for action in ["{{ .Namespace }}", "{{.Namespace}}"] {
+            text = text.replace(action, &self.namespace());
+        }
+
+        if let Some(index) = text.lines().position(|line| line.contains("{{")) {
+            let place = format!("{}:{}", file.display(), index + 1);
+            self.deployment.warnings.insert(format!("{place}: the file that only kuttl can fill in is left out"));
+            self.has_gap = true;
+            return Ok(Vec::new());
+        }
+        Ok(yaml::parse(&text, file, file)?.into_iter().flat_map(|document| items_of(document.root)).collect())
     }
 
     /// A command or a script is read if it is one plain call of kubectl. Returns whether it is.

@@ -112,6 +112,7 @@ spec:
     assert_eq!(
         warnings,
         [
+            "a/chainsaw-test.yaml: without effect: `catch` (line 18)",
             "a/chainsaw-test.yaml:10: the check of `(parse_yaml(a))` is left out, since only Chainsaw can compute it",
             "a/chainsaw-test.yaml:15: the `script` is left out",
             "a/chainsaw-test.yaml:16: the `apply` that must have no effect is left out",
@@ -138,4 +139,91 @@ fn an_object_is_cleaned_up_only_for_a_later_test_with_its_namespace_or_its_name(
 fn numbered_manifests_are_no_test() {
     let error = read_all(&[("00-crd.yaml", STORE), ("01-operator.yaml", STORE)], None).unwrap_err();
     assert!(error.ends_with("has no test of Chainsaw or kuttl"), "{error}");
+}
+
+/// A file of Chainsaw whose first step is in line 6.
+fn chainsaw_test(steps: &str) -> String {
+    format!("apiVersion: chainsaw.kyverno.io/v1alpha1\nkind: Test\nmetadata: {{name: a}}\nspec:\n  steps:\n{steps}")
+}
+
+#[test]
+fn each_key_of_chainsaw_acts_or_gets_a_warning() {
+    let test = chainsaw_test(&format!(
+        "    - tyr: [apply: {{resource: {STORE}}}]
+    - use: {{template: ../shared/make.yaml}}
+    - try:
+        - patch: {{subresource: status, file: store.yaml, timeout: 5s}}
+        - patch: {{subresource: scale, file: store.yaml}}
+        - delete: {{file: store.yaml, deletionPropagationPolicy: Background}}
+        - delete: {{file: store.yaml, deletionPropagationPolicy: Orphan}}
+"
+    ));
+    let files = [
+        (".chainsaw.yaml", "kind: Configuration"),
+        ("a/chainsaw-test.yaml", &test),
+        ("a/store.yaml", STORE),
+        ("shared/make.yaml", "{kind: StepTemplate, spec: {try: [apply: {file: store.yaml}]}}"),
+    ];
+    let (steps, warnings) = read_all(&files, Some("default")).unwrap();
+
+    assert_eq!(
+        steps,
+        [
+            r#"Apply store/a default {"size":1}"#,
+            r#"PatchStatus store/a default {"size":1}"#,
+            "delete store/a",
+            "delete store/a",
+        ]
+    );
+    assert_eq!(
+        warnings,
+        [
+            ".chainsaw.yaml: the configuration of the suite is left out",
+            "a/chainsaw-test.yaml: without effect: `timeout` (line 9)",
+            "a/chainsaw-test.yaml:10: the `patch` of that subresource is left out",
+            "a/chainsaw-test.yaml:12: the key `deletionPropagationPolicy` is left out",
+            "a/chainsaw-test.yaml:6: the key `tyr` is left out",
+        ]
+    );
+}
+
+#[test]
+fn bindings_that_double_are_cut_off() {
+    let doubling = "{name: text, value: '(concat($text, $text))'}, ".repeat(60);
+    let test = chainsaw_test(&format!(
+        "    - bindings: [{{name: text, value: ab}}, {doubling}]
+      try: [apply: {{resource: {{apiVersion: v1, kind: ConfigMap, data: {{text: ($text)}}}}}}]
+"
+    ));
+    let (steps, warnings) = read_all(&[("chainsaw-test.yaml", &test)], Some("default")).unwrap();
+
+    assert_eq!(steps, [""; 0]);
+    assert_eq!(warnings, ["chainsaw-test.yaml:7: the object with a value that only Chainsaw can compute is left out"]);
+}
+
+#[test]
+fn each_file_and_key_of_kuttl_acts_or_gets_a_warning() {
+    let step = "apiVersion: kuttl.dev/v1beta1
+kind: TestStep
+comands: []
+commands: [{command: kubectl label pod/a b=c -n other, namespaced: true}]
+";
+    let files = [
+        ("a/00-label.yaml", step),
+        ("a/01-errors.gotmpl.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: in-{{ .Namespace }}}}"),
+        ("a/02-install.gotmpl.yaml", "kind: Pod\nmetadata: {name: {{ .Vars.name }}}"),
+        ("a/03-check/assert.yaml", STORE),
+        ("a/04-assert.old.yaml", STORE),
+    ];
+    let (steps, warnings) = read_all(&files, Some("default")).unwrap();
+
+    assert_eq!(steps, ["kubectl label pod/a b=c -n other", "deny pod/in-default", "assert store/a null"]);
+    assert_eq!(
+        warnings,
+        [
+            "a/00-label.yaml:3: the key `comands` is left out",
+            "a/02-install.gotmpl.yaml:2: the file that only kuttl can fill in is left out",
+            "a/04-assert.old.yaml: the file is left out, since it is no part of a step",
+        ]
+    );
 }
