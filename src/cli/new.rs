@@ -10,14 +10,17 @@ use stormglass_cache_sim::scenario::{LoadError, Span};
 use stormglass_cache_sim::search::moved::{from_here, saved_as};
 use stormglass_cache_sim::search::source;
 use stormglass_cache_sim::storm;
+use stormglass_programs::starter::{self, Findings, Trial};
 
 use super::scenario::{self, FOLDER};
 use super::{BAD_INPUT, UNWRITTEN, assess, os};
+use crate::base::{visible, visible_line};
 use crate::harness::search::failures::dashed;
 use crate::harness::search::files;
 
 const EXAMPLES: &str = "\
 Without --from or --executables, it writes a scenario of the built-in cache, with its manifests.
+If Docker or Podman has the images of your deployment, one boot without faults checks the scenario.
 
 Examples:
   stormglass new --from compose.yaml
@@ -86,27 +89,43 @@ pub fn run(args: &Args) -> u8 {
             }
         }
     } else if !args.from.is_empty() {
-        of_deployment(name, &args.from, args.tests.as_deref())
+        return write_for_deployment(name, args).err().unwrap_or(0);
     } else if args.executables {
         Ok(of_executables(name))
     } else {
         of_the_cache(name)
     };
     let Some(starter) = os::or_error(starter) else { return BAD_INPUT };
+    if let Err(code) = create(&starter) {
+        return code;
+    }
+    say_how_to_run(name);
+    0
+}
+
+/// Writes new files, and prints their paths. The error is the exit code.
+fn create(starter: &[(String, String)]) -> Result<(), u8> {
     if let Some((path, _)) = starter.iter().find(|(path, _)| os::exists(path)) {
         os::err(&format!("error: {path} already exists: choose another name\n"));
-        return BAD_INPUT;
+        return Err(BAD_INPUT);
     }
 
-    for (path, text) in &starter {
-        if let Err(error) = files::write(Path::new(path), text) {
-            os::lost(path, &error);
-            return UNWRITTEN;
-        }
+    for (path, text) in starter {
+        write(path, text)?;
         os::out(&format!("{path}\n"));
     }
+    Ok(())
+}
+
+fn write(path: &str, text: &str) -> Result<(), u8> {
+    files::write(Path::new(path), text).map_err(|error| {
+        os::lost(path, &error);
+        UNWRITTEN
+    })
+}
+
+fn say_how_to_run(name: &str) {
     os::out(&format!("\nRun it with\n    {} run {name}\n", os::program()));
-    0
 }
 
 /// The paths and the texts of a scenario of the cache, and of its manifests.
@@ -173,17 +192,56 @@ fn of_fluid(name: &str, paths: &[String]) -> Result<Vec<(String, String)>, LoadE
     Ok(vec![(path, format!("{FLUID_HEAD}{text}"))])
 }
 
-fn of_deployment(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<Vec<(String, String)>, String> {
-    crate::rt::platform::require_linux_on_x86_64("a scenario of this deployment runs executables, and so")?;
+/// Writes the guesses first, so that they stay if the user ends the trial. The error is the exit code.
+fn write_for_deployment(name: &str, args: &Args) -> Result<(), u8> {
+    let needs = "a scenario of this deployment runs executables, and so";
+    os::or_error(crate::rt::platform::require_linux_on_x86_64(needs)).ok_or(BAD_INPUT)?;
 
-    let starter = stormglass_programs::starter::starter(name, sources, tests)?;
-    for warning in &starter.warnings {
+    let starter_with = |findings: &Findings| {
+        os::or_error(starter::starter(name, &args.from, args.tests.as_deref(), findings)).ok_or(BAD_INPUT)
+    };
+    let guessed = starter_with(&Findings::default())?;
+    for warning in &guessed.warnings {
         os::err(&format!("warning: {warning}\n"));
     }
-    for line in &starter.coverage {
-        os::err(&format!("{}\n", crate::base::visible_line(line)));
+    print_lines(&guessed.coverage);
+    create(&with_schema(name, guessed.text))?;
+
+    let path = format!("{FOLDER}/{name}.yaml");
+    let findings = Trial::of(Path::new(&path)).and_then(|trial| {
+        os::err("checking the scenario with one boot without faults\n");
+        trial.run()
+    });
+    let findings = match findings {
+        Ok(findings) => findings,
+        Err(why) => {
+            print_lines(&[format!("not checked by a run: {}", why.lines().next().unwrap_or_default())]);
+            say_how_to_run(name);
+            return Ok(());
+        }
+    };
+
+    let mut corrected = starter_with(&findings)?;
+    write(&path, &corrected.text)?;
+    for warning in findings.warnings.difference(&guessed.warnings) {
+        print_lines(&[format!("warning: {warning}")]);
     }
-    Ok(with_schema(name, starter.text))
+    corrected.coverage.retain(|line| !guessed.coverage.contains(line));
+    print_lines(&corrected.coverage);
+
+    if let Some(failure) = findings.failure {
+        os::err(&format!("error: {path} fails in its boot, so correct that file: {}\n", visible(&failure)));
+        return Err(BAD_INPUT);
+    }
+    os::err("checked: the scenario gets through its setup without faults\n");
+    say_how_to_run(name);
+    Ok(())
+}
+
+fn print_lines(lines: &[String]) {
+    for line in lines {
+        os::err(&format!("{}\n", visible_line(line)));
+    }
 }
 
 /// A scenario of executables, and its schema unless that is there.

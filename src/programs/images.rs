@@ -284,15 +284,29 @@ pub fn sources_of<'s>(scenario: &'s Scenario, name: &str) -> Option<(&'s String,
     exact.or_else(|| find(&same_tag)).or_else(|| find(&|key| key == Reference { tag: None, digest: None, ..wanted }))
 }
 
+fn local_tools() -> Vec<String> {
+    let mut tools = std::env::var(TOOL).map_or_else(|_| vec!["docker".into(), "podman".into()], |own| vec![own]);
+    tools.retain(|tool| !tool.is_empty());
+    tools
+}
+
+/// Whether the local Docker or Podman has an image. That takes far less time than to read the image.
+pub fn is_local(name: &str) -> bool {
+    let has_it = |tool: &String| {
+        Command::new(tool).args(["image", "inspect", name]).output().is_ok_and(|output| output.status.success())
+    };
+    name.starts_with(|c: char| c.is_ascii_alphanumeric()) && local_tools().iter().any(has_it)
+}
+
 /// None if no tool has the image. The tool saves an image only if the cache does not have its ID.
 fn from_local_tool(name: &str) -> io::Result<Option<Image>> {
     if !name.starts_with(|c: char| c.is_ascii_alphanumeric()) {
         return Err(io::Error::other("the name of an image begins with a letter or a digit"));
     }
-    let tools = std::env::var(TOOL).map_or_else(|_| vec!["docker".into(), "podman".into()], |own| vec![own]);
+    let tools = local_tools();
 
     let mut unreachable_tool = None;
-    for tool in tools.iter().filter(|tool| !tool.is_empty()) {
+    for tool in &tools {
         let Ok(inspected) = Command::new(tool).args(["image", "inspect", name]).output() else { continue };
         if !inspected.status.success() {
             let said = String::from_utf8_lossy(&inspected.stderr).to_lowercase();

@@ -10,6 +10,7 @@ use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;
 
 use crate::outages::Outages;
+use crate::play::Facts;
 use crate::replay::{Likeness, Replay};
 use crate::workload::{Observed, Suspicion};
 
@@ -55,6 +56,8 @@ pub struct Outcome {
     pub(crate) is_accepted_loss: bool,
     /// The hosts whose settings have allowed its losses.
     pub(crate) loss_holders: BTreeSet<String>,
+    /// Of a trial.
+    pub(crate) facts: Facts,
     /// Whether a hunt has left the seed out. It then has no result.
     pub is_skipped: bool,
     /// Whether its worker has ended with it.
@@ -83,6 +86,7 @@ impl Outcome {
             is_of_dependency: false,
             is_accepted_loss: false,
             loss_holders: BTreeSet::new(),
+            facts: Facts::default(),
             is_skipped: false,
             is_last: false,
         }

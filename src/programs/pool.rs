@@ -19,6 +19,7 @@ use stormglass_lab::session::MOST_CUTS;
 use crate::evidence::MustAct;
 use crate::images::{Images, Shared, SharedPaths};
 use crate::play::boot_of;
+use crate::stage::COMPLETED;
 use crate::worker::{Boot, LIMITS, Order, REAPS, WORKER, judge_lost_run};
 use crate::workload::TestOrder;
 use crate::{Outcome, Scenario, Verdict};
@@ -112,6 +113,10 @@ pub struct Pool {
     images: Arc<OnceLock<Result<Shared, String>>>,
     /// What has stayed wrong for the whole of `ready_within` in its runs.
     lasting_troubles: Mutex<BTreeSet<String>>,
+    /// Whether its runs are trials.
+    is_trial: bool,
+    /// The services that have completed in its trial, once a failure has needed that.
+    unnamed_jobs: OnceLock<BTreeSet<String>>,
 }
 
 impl Pool {
@@ -123,6 +128,8 @@ impl Pool {
             boots: Boots::default(),
             images: Arc::default(),
             lasting_troubles: Mutex::default(),
+            is_trial: false,
+            unnamed_jobs: OnceLock::new(),
         }
     }
 
@@ -157,7 +164,32 @@ impl Pool {
             avoided_kinds: BTreeSet::new(),
             tests: TestOrder::default(),
             lasting_troubles: lock(&self.lasting_troubles).clone(),
+            unnamed_jobs: BTreeSet::new(),
         }
+    }
+
+    /// Boots the deployment and sets its workloads up, without any fault.
+    pub fn trial(&self) -> Outcome {
+        let mut scenario = self.scenario.clone();
+        scenario.boot = None;
+        let pool = Self { is_trial: true, ..self.for_variant(scenario) };
+
+        let order =
+            Order { steps: None, must_act: MustAct::Nothing, recorded: None, has_storm: false, ..pool.order(0) };
+        pool.run_to_end(order, Some(&Outputs::default()), &Surroundings::default())
+    }
+
+    /// The services that complete without any fault, if one of them may have made this run fail.
+    fn unnamed_jobs_of(&self, outcome: &Outcome) -> Option<&BTreeSet<String>> {
+        let Scenario { deployment, jobs, .. } = &self.scenario;
+        let is_named = |service: &String| jobs.contains(service) || deployment.jobs.contains(service);
+        let has_candidate = deployment.containers.iter().any(|own| own.may_be_one_shot() && !is_named(&own.service));
+
+        let has_completion = outcome.answer.counts.contains_key(COMPLETED);
+        if self.is_trial || outcome.verdict != Verdict::LivenessViolation || !has_completion || !has_candidate {
+            return None;
+        }
+        Some(self.unnamed_jobs.get_or_init(|| self.trial().facts.jobs)).filter(|jobs| !jobs.is_empty())
     }
 
     /// Runs an order in a fork of a booted worker, or with `alone` from its boot on.
@@ -203,11 +235,18 @@ impl Pool {
         }
     }
 
-    /// A run that finds a spin loop starts again.
+    /// A run that finds a spin loop starts again, and so does one that has taken a job for a server.
     fn run_to_end(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
         loop {
             let mut outcome = self.try_once(&order, alone, around);
             lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);
+
+            if order.unnamed_jobs.is_empty()
+                && let Some(jobs) = self.unnamed_jobs_of(&outcome)
+            {
+                order.unnamed_jobs.clone_from(jobs);
+                continue;
+            }
 
             match outcome.answer.needed_cut {
                 Some(cut) if outcome.answer.cuts.len() < MOST_CUTS && !order.cuts.contains(&cut) => {
@@ -276,6 +315,7 @@ impl Pool {
             deployment: self.scenario.deployment.clone(),
             images: None,
             is_shell: false,
+            is_trial: self.is_trial,
             seed: order.seed,
             cuts: order.cuts.clone(),
             alone: alone.cloned(),

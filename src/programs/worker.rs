@@ -50,6 +50,8 @@ pub struct Boot {
     pub images: Option<SharedPaths>,
     /// Whether it serves a shell on its first order.
     pub is_shell: bool,
+    /// Whether it answers after its boot, with what it has seen there.
+    pub is_trial: bool,
     /// Any seed of that boot.
     pub seed: u64,
     pub cuts: Vec<u64>,
@@ -82,6 +84,8 @@ pub struct Order {
     pub tests: TestOrder,
     /// What has stayed wrong for the whole of `ready_within` in earlier runs.
     pub lasting_troubles: BTreeSet<String>,
+    /// The services that have completed in a trial.
+    pub unnamed_jobs: BTreeSet<String>,
 }
 
 impl Order {
@@ -199,6 +203,10 @@ fn serve(lines: &Receiver<String>) {
     };
 
     let boot_failure = play.boot_within(first.timeout).err();
+    if boot.is_trial {
+        let outcome = play.conclude(&first, boot_failure.as_ref());
+        return answer(&Outcome { facts: play.facts.take(), ..outcome });
+    }
     if boot_failure.is_none() {
         play.learn_calm_runs(&first);
     }

@@ -14,6 +14,7 @@ mod encodings;
 mod login_files;
 mod operators;
 mod outline;
+mod own_code;
 mod plain_values;
 mod secrets;
 

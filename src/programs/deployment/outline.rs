@@ -7,6 +7,7 @@ use stormglass_kernel::runtime::matches;
 
 use super::Deployment;
 use super::compose::{Condition, Container, Source};
+use super::own_code::mounts_code;
 use super::yaml::Node;
 use crate::scenario::read_text;
 
@@ -14,7 +15,7 @@ use crate::scenario::read_text;
 const MOST_FILES: usize = 20;
 
 /// A replica of a service, or a container of a set of pods.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Outline {
     /// Its service, or its set.
     pub name: String,
@@ -24,10 +25,24 @@ pub struct Outline {
     pub aliases: BTreeSet<String>,
     pub image: String,
     pub ports: BTreeSet<u16>,
+    /// Those of its ports that a compose file publishes.
+    pub published: BTreeSet<u16>,
     pub command: String,
     /// Its variables and its mounted text files. It has secrets.
     pub settings: String,
     pub is_job: bool,
+    /// Whether the compose file builds its image.
+    pub is_built: bool,
+    pub mounts_code: bool,
+    /// Whether it has `depends_on`.
+    pub uses_others: bool,
+}
+
+impl Outline {
+    /// Whether the team has made what it runs, or a part of that.
+    pub const fn has_own_code(&self) -> bool {
+        self.is_built || self.mounts_code
+    }
 }
 
 /// The text of a file, or those of the files in a folder.
@@ -38,7 +53,8 @@ fn texts_at(path: &Path) -> Vec<String> {
     files.iter().take(MOST_FILES).filter_map(|file| read_text(file).ok()).collect()
 }
 
-fn of_service(container: &Container, all: &[Container]) -> Outline {
+fn of_service(container: &Container, deployment: &Deployment) -> Outline {
+    let all = &deployment.containers;
     let variables =
         container.environment.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
     let mut settings = Vec::from_iter(variables);
@@ -57,9 +73,13 @@ fn of_service(container: &Container, all: &[Container]) -> Outline {
         aliases: network.names.iter().cloned().chain(network.address.map(|address| address.to_string())).collect(),
         image: container.image.clone(),
         ports: container.ports.clone(),
+        published: container.published.values().copied().collect(),
         command: Vec::from_iter(container.entrypoint.iter().chain(&container.command).flatten().cloned()).join(" "),
         settings: settings.join("\n"),
         is_job: all.iter().any(|other| other.depends_on.get(&container.service) == Some(&Condition::Completed)),
+        is_built: deployment.images.get(&container.image).is_some_and(|image| image.build.is_some()),
+        mounts_code: mounts_code(container),
+        uses_others: !container.depends_on.is_empty(),
     }
 }
 
@@ -97,6 +117,7 @@ pub fn of_object(object: &Node, text: &str) -> Option<Vec<Outline>> {
             command: [container.texts_at("command").ok()?, container.texts_at("args").ok()?].concat().join(" "),
             settings: text.into(),
             is_job: spec.text_at("replicas") == Ok(Some("0")),
+            ..Outline::default()
         });
     }
     Some(outlines)
@@ -139,7 +160,7 @@ impl Deployment {
                 outline.settings += &format!("\n{key}={value}");
             }
         }
-        all.extend(self.containers.iter().map(|container| of_service(container, &self.containers)));
+        all.extend(self.containers.iter().map(|container| of_service(container, self)));
         all
     }
 }

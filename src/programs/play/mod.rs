@@ -7,6 +7,7 @@ mod changes;
 mod conclusion;
 mod enumerated;
 mod faults;
+mod trial;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::session::{Panic, Session};
 
 use self::calm::Calm;
+pub use self::trial::Facts;
 use crate::evidence;
 use crate::log::Log;
 use crate::operator_log::OperatorLog;
@@ -72,6 +74,8 @@ pub struct Play<'s> {
     /// When the scenario's `for` is over.
     end_of_faults: Rc<Cell<Duration>>,
     is_only_run: bool,
+    is_trial: bool,
+    pub facts: RefCell<Facts>,
     /// Any boot may become a canary, which has these until it has wiped the disks.
     fresh_disks: RefCell<Option<FreshDisks>>,
     calm: Calm,
@@ -114,6 +118,8 @@ impl<'s> Play<'s> {
             is_skipped: false,
             end_of_faults: Rc::default(),
             is_only_run: boot.alone.as_ref().is_some_and(|outputs| outputs.is_only_run),
+            is_trial: boot.is_trial,
+            facts: RefCell::default(),
             fresh_disks: RefCell::default(),
             calm: Calm::default(),
             suspicion: RefCell::default(),
@@ -158,6 +164,9 @@ impl<'s> Play<'s> {
                 Rc::new(move |sim, name| resolver.resolve(sim, name)),
             );
             self.stage.deploy(sim);
+            if let Some(services) = self.stage.services.get().filter(|_| self.is_trial) {
+                services.let_complete(|_| true);
+            }
             self.fresh_disks.replace(Some(self.stage.fresh_disks(sim)));
 
             // A storm needs to know the other ends of the servers' links.
@@ -191,6 +200,9 @@ impl<'s> Play<'s> {
     fn set_up(&self) {
         let sim = &self.session.sim;
         self.wait_until_ready("its first boot");
+        if self.is_trial {
+            self.await_unnamed_jobs();
+        }
         if self.stage.images.is_for_antithesis {
             templates::await_setup(&self.stage, sim);
             self.commands.replace(templates::find(&self.stage, sim));
@@ -217,6 +229,9 @@ impl<'s> Play<'s> {
         self.stage.workloads.replace(workloads.clone());
         for workload in workloads {
             self.runner().finish(workload.set_up(sim));
+        }
+        if self.is_trial {
+            self.ask_dependencies();
         }
         self.stage.wait_for_roles(sim);
         self.stage.end_boot();
@@ -323,6 +338,13 @@ impl<'s> Play<'s> {
     /// Takes what other runs have shown. A try is forked from the run of another order, so it takes its own again.
     pub fn take_order(&self, order: &Order) {
         self.learn_troubles(order);
+        if let Some(services) = self.stage.services.get() {
+            services.let_complete(|service| order.unnamed_jobs.contains(service));
+        }
+        for job in &order.unnamed_jobs {
+            self.session.sim.reporter().warn(format!("`{job}` also exits with 0 without any fault; name it in `jobs`"));
+        }
+
         if let Some(tests) = self.stage.tests.get() {
             tests.order.replace(order.tests.clone());
         }

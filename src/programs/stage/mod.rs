@@ -6,6 +6,7 @@ mod damage;
 mod errors;
 mod health;
 mod names;
+mod one_shots;
 mod pods;
 mod programs;
 mod roles;
@@ -31,6 +32,7 @@ use stormglass_lab::sim::mistake;
 use stormglass_programs_kube::Cluster;
 
 pub use self::errors::Logged;
+pub use self::one_shots::COMPLETED;
 pub use self::roles::Takeover;
 use self::services::Services;
 pub use self::wipe::FreshDisks;
@@ -49,7 +51,7 @@ pub fn kernel(sim: &Sim) -> Rc<Kernel> {
 pub struct Stage {
     pub scenario: Scenario,
     pub images: Images,
-    services: OnceCell<Rc<Services>>,
+    pub services: OnceCell<Rc<Services>>,
     cluster: OnceCell<Cluster>,
     commands: RefCell<Vec<commands::Running>>,
     pub roles: roles::Roles,

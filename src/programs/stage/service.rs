@@ -42,6 +42,8 @@ pub struct Service {
     pub may_crash: bool,
     /// Whether it is meant to exit with 0.
     pub is_job: Cell<bool>,
+    /// Whether it may exit with 0, although it is no job that the setup waits for.
+    pub may_complete: Cell<bool>,
     /// Whether a fault has ended it.
     pub was_hit: Cell<bool>,
     /// How it last ended by itself, and after how long.
@@ -95,6 +97,7 @@ impl Service {
         Ok(Self {
             spec: spec.clone(),
             is_job: Cell::new(is_awaited || stage.scenario.jobs.contains(&spec.service)),
+            may_complete: Cell::new(false),
             was_hit: Cell::new(false),
             last_life: Cell::new(None),
             settings: settings.into(),

@@ -21,6 +21,7 @@ use stormglass_lab::world::engine::World;
 use stormglass_lab::world::engine::glass::net::Owner;
 
 use super::names::Directory;
+use super::one_shots::COMPLETED;
 use super::service::{Service, State};
 use super::volumes::Volumes;
 use super::{Place, Stage, kernel, volumes_from};
@@ -36,7 +37,7 @@ const RESTART_DELAYS: [Duration; 2] = [Duration::from_millis(100), Duration::fro
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
 pub struct Services {
-    all: Vec<Service>,
+    pub(super) all: Vec<Service>,
     /// Until the setup has ended, a container may use its restart policy to wait for others.
     pub is_booting: Cell<bool>,
     /// In the order of `all`.
@@ -278,8 +279,9 @@ impl Services {
                 }
             }
             EndCause::Clean => {
-                self.reporter.count("services that completed", 1);
-                if is_first_boot && service.health.is_none() && !service.is_job.replace(true) {
+                self.reporter.count(COMPLETED, 1);
+                let is_unexpected = is_first_boot && service.health.is_none() && !service.may_complete.get();
+                if is_unexpected && !service.is_job.replace(true) {
                     self.reporter.warn(format!(
                         "`{host}` exited with 0 while it booted; name it in `jobs`, or keep it in the foreground"
                     ));
@@ -368,6 +370,7 @@ impl Services {
                 let others = Vec::from_iter(self.unmet(service).map(|(other, _)| other.spec.host.as_str()));
                 format!("it waits for {}", others.join(", "))
             }
+            State::Ended(Exit::Code(0)) if service.may_complete.get() => return None,
             _ if service.is_job.get() && has_completed => return None,
             _ if service.is_job.get() => "it has not completed".into(),
             State::Running(since) if now >= since + time_to_recover(last_life.unwrap_or_default()) => {

@@ -1,4 +1,7 @@
 //! Tells a team's own services from the stock servers that they only use.
+//!
+//! Who builds or mounts code decides most. The lists of names serve a deployment whose images are all pulled, and a stock
+//! server that mounts a script.
 
 use std::collections::BTreeSet;
 
@@ -42,24 +45,65 @@ fn is_listed(server: &Outline, lists: &[&str]) -> bool {
     lists.iter().flat_map(|names| names.split_whitespace()).any(|name| name == image)
 }
 
-/// Whether it is a stock server in which no application keeps its data.
-pub fn holds_no_data(server: &Outline) -> bool {
-    is_listed(server, &IMAGES_WITHOUT_DATA) || Reference::parse(&server.image).repository.ends_with("exporter")
+fn repository(server: &Outline) -> &str {
+    Reference::parse(&server.image).repository
 }
 
-fn is_stock(server: &Outline, is_built: bool) -> bool {
-    if is_built {
+/// The registry and the account of its image. An official image has none, and nor has a local one.
+fn publisher(server: &Outline) -> Option<&str> {
+    Some(repository(server).rsplit_once('/')?.0)
+}
+
+fn is_exporter(server: &Outline) -> bool {
+    repository(server).ends_with("exporter")
+}
+
+/// Whether it is a stock server in which no application keeps its data.
+pub fn holds_no_data(server: &Outline) -> bool {
+    is_listed(server, &IMAGES_WITHOUT_DATA) || is_exporter(server)
+}
+
+fn is_well_known(server: &Outline) -> bool {
+    if server.is_built {
         return system_of(server).is_some_and(|system| KNOWN_BY_PORT.contains(&system));
     }
 
-    let is_sql_server = Reference::parse(&server.image).repository.ends_with("mssql/server");
-    is_listed(server, &STOCK_IMAGES) || holds_no_data(server) || is_sql_server || system_of(server).is_some()
+    let has_known_name = is_listed(server, &STOCK_IMAGES) || is_listed(server, &IMAGES_WITHOUT_DATA);
+    has_known_name || repository(server).ends_with("mssql/server") || system_of(server).is_some()
+}
+
+/// Whether the team only uses a server. `unknown` are all servers that are not well known.
+fn is_stock(server: &Outline, unknown: &[&Outline]) -> bool {
+    if is_well_known(server) {
+        return true;
+    }
+    if server.has_own_code() {
+        return false;
+    }
+
+    let is_related = |other: &Outline| {
+        repository(other) == repository(server) || publisher(server).is_some() && publisher(other) == publisher(server)
+    };
+    if is_exporter(server) {
+        return !unknown.iter().any(|other| (other.has_own_code() || !is_exporter(other)) && is_related(other));
+    }
+
+    // A proxy has the team's own configuration. But the team may well pull the application behind it.
+    let own = Vec::from_iter(unknown.iter().filter(|other| other.has_own_code() && !is_proxy(other)));
+    if own.is_empty() || own.iter().any(|other| is_related(other)) || is_proxy(server) {
+        return false;
+    }
+
+    // The team's other repositories deliver local images, or those of a private registry. Such a service uses others.
+    let is_from_docker_hub = publisher(server).is_some_and(|name| !name.contains(['.', ':']));
+    is_from_docker_hub || !server.uses_others
 }
 
 /// The names of the dependencies. None if the deployment has no application, so that its servers are themselves under test.
-pub fn among(all: &[Outline], has_tests: bool, is_built: impl Fn(&str) -> bool) -> Option<BTreeSet<String>> {
-    let is_stock = |server: &Outline| is_stock(server, is_built(&server.image));
+pub fn among(all: &[Outline], has_tests: bool) -> Option<BTreeSet<String>> {
     let servers = Vec::from_iter(all.iter().filter(|server| !server.is_job));
+    let unknown = Vec::from_iter(servers.iter().copied().filter(|server| !is_well_known(server)));
+    let is_stock = |server: &Outline| is_stock(server, &unknown);
 
     // A pod with a stock sidecar is the team's own. A database's sidecar may have any image.
     let mut dependencies = BTreeSet::new();
@@ -87,8 +131,12 @@ mod tests {
     use super::*;
 
     fn dependencies(servers: &[&str]) -> Option<String> {
-        among(&outlines(servers), false, |image| image.starts_with("built"))
-            .map(|names| Vec::from_iter(names).join(" "))
+        let mut all = outlines(servers);
+        for server in &mut all {
+            server.mounts_code = server.command.contains("mounted");
+            server.uses_others = server.command.contains("depends");
+        }
+        among(&all, false).map(|names| Vec::from_iter(names).join(" "))
     }
 
     #[test]
@@ -102,5 +150,31 @@ mod tests {
         assert_eq!(dependencies(&["a postgres", "b postgres", "front haproxy", "ui adminer"]), None);
         assert_eq!(dependencies(&["a redis", "shell redis redis-cli monitor"]), None);
         assert_eq!(dependencies(&["a zookeeper", "b apache/kafka"]), None);
+    }
+
+    #[test]
+    fn beside_own_code_the_images_of_other_publishers_are_dependencies() {
+        let helpers = ["api nginx-built-api", "pdf gotenberg/gotenberg", "ui metabase/metabase depends", "db postgres"];
+        assert_eq!(dependencies(&helpers).as_deref(), Some("db pdf ui"));
+        assert_eq!(dependencies(&["api shop", "pdf gotenberg/gotenberg", "db postgres"]).as_deref(), Some("db"));
+
+        for own in ["a acme/billing", "a acme/web", "a ghcr.io/team/billing depends", "a local depends", "a nginx"] {
+            assert_eq!(
+                dependencies(&["web acme/web mounted", own, "db mongo mounted"]).as_deref(),
+                Some("db"),
+                "{own}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_exporter_is_the_teams_own_by_its_code_or_its_publisher() {
+        for (exporter, expected) in [
+            ("a prom/node-exporter", "a db"),
+            ("a other/invoice-exporter mounted", "db"),
+            ("a acme/invoice-exporter", "db"),
+        ] {
+            assert_eq!(dependencies(&["web acme/web", exporter, "db redis"]).as_deref(), Some(expected), "{exporter}");
+        }
     }
 }

@@ -1,8 +1,19 @@
 //! A new scenario for a user's compose files or manifests.
+//!
+//! | module | job |
+//! |---|---|
+//! | `dependencies`, `losses` | which services the team only uses, and which of those may lose writes |
+//! | `workloads` | the workloads of databases under test |
+//! | `test_command`, `tests_key` | the team's own tests |
+//! | `operator` | the keys for an operator |
+//! | `trial` | the run without faults that checks those guesses |
 
 mod dependencies;
+mod losses;
 mod operator;
+mod test_command;
 mod tests_key;
+mod trial;
 mod workloads;
 
 pub(crate) use self::dependencies::holds_no_data;
@@ -12,6 +23,8 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use stormglass_kernel::runtime::Reference;
 
+use self::test_command::TestCommand;
+pub use self::trial::{Findings, Trial};
 use crate::deployment::compose::{self, Options};
 use crate::deployment::{Format, Outline, manifests, suites, yaml};
 use crate::scenario::{Date, System, environment, tidy};
@@ -70,9 +83,12 @@ fn database_workloads(servers: &[Outline]) -> (String, Vec<String>) {
     (entries, coverage)
 }
 
+fn listed(names: &BTreeSet<String>) -> String {
+    Vec::from_iter(names.iter().map(|name| format!("`{name}`"))).join(", ")
+}
+
 /// What a scenario covers of an application, and what else it needs.
 fn coverage_of_application(servers: &[Outline], dependencies: &BTreeSet<String>, has_tests: bool) -> Vec<String> {
-    let listed = |names: &BTreeSet<String>| Vec::from_iter(names.iter().map(|name| format!("`{name}`"))).join(", ");
     let running = servers.iter().filter(|server| !server.is_job);
     let own = &BTreeSet::from_iter(running.map(|server| server.name.clone())) - dependencies;
 
@@ -94,8 +110,10 @@ fn coverage_of_application(servers: &[Outline], dependencies: &BTreeSet<String>,
     lines
 }
 
-/// The scenario is for a folder that is one level below the working directory.
-pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<Starter, String> {
+/// The scenario is for a folder that is one level below the working directory. What a trial has seen replaces the guesses.
+pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>, findings: &Findings) -> Result<Starter, String> {
+    let facts = &findings.facts;
+    let command = tests.map(TestCommand::parse).transpose()?;
     let here = std::env::current_dir().map_err(|error| error.to_string())?;
     let (suites, sources): (Vec<_>, Vec<_>) = sources.iter().cloned().partition(|path| !suites::find(path).is_empty());
     let files = Vec::from_iter(sources.iter().map(|path| tidy(&here.join(path))));
@@ -123,10 +141,13 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<S
     let images: String =
         repositories.iter().map(|image| format!("#   {}: {{archive: ../images.tar}}\n", json!(image))).collect();
 
+    let mut servers = deployment.outlines();
+    for server in &mut servers {
+        server.is_job |= facts.jobs.contains(&server.name);
+    }
+
     // An operator is judged by its objects, and not by the requests of users.
-    let servers = deployment.outlines();
-    let is_built = |image: &str| deployment.images.get(image).is_some_and(|image| image.build.is_some());
-    let dependencies = dependencies::among(&servers, tests.is_some(), is_built);
+    let dependencies = dependencies::among(&servers, tests.is_some());
     let dependencies = dependencies.filter(|_| operator.is_none());
     let (entries, mut coverage) = match &dependencies {
         Some(names) => (String::new(), coverage_of_application(&servers, names, tests.is_some())),
@@ -143,10 +164,29 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>) -> Result<S
     let mut application = String::new();
     if let Some(names) = &dependencies {
         application += &format!(include_str!("application.yaml.in"), dependencies = json!(names));
+
+        let guessed = losses::among(&servers);
+        let mut may_lose = names.clone();
+        may_lose.retain(|name| facts.may_lose.get(name).copied().unwrap_or_else(|| guessed.contains(name)));
+        if !may_lose.is_empty() {
+            application +=
+                "# Their settings allow a loss of acknowledged writes. Without this line, such a loss fails a hunt.\n";
+            application += &format!("may_lose: {}\n", json!(may_lose));
+            coverage.push(format!(
+                "accepted: a loss of writes that the settings of {} allow; see `may_lose`",
+                listed(&may_lose)
+            ));
+        }
     }
-    if let Some(command) = tests {
+    if !facts.jobs.is_empty() {
+        application += "\n# These services do their work and exit with 0. The setup waits for them.\n";
+        application += &format!("jobs: {}\n", json!(facts.jobs));
+        coverage.push(format!("jobs, which have exited with 0: {}; correct `jobs` for a server", listed(&facts.jobs)));
+    }
+    if let Some(command) = &command {
         application += "\n# This command must pass before the faults and after them; see docs/reference/tests.md.\n";
-        application += &tests_key::lines(command, &deployment, &dependencies.clone().unwrap_or_default(), &here)?;
+        let dependencies = dependencies.clone().unwrap_or_default();
+        application += &tests_key::lines(command, &mut deployment, &servers, &dependencies, &here)?;
     }
 
     // A dependency's clock is kept right, and a test with a token or a time limit fails on a wrong clock.

@@ -5,14 +5,15 @@ use std::path::{Component, Path};
 
 use serde_json::{Value, json};
 
+use super::test_command::TestCommand;
 use super::workloads::is_proxy;
-use crate::deployment::Deployment;
 use crate::deployment::compose::Source;
+use crate::deployment::{Deployment, Outline};
 
 /// These tools come in an image of their own, and an application's image seldom has them.
 const IMAGES_OF_TOOLS: [(&str, &str); 6] = [
     ("go", "golang"),
-    ("hurl", "orangeopensource/hurl"),
+    ("hurl", "ghcr.io/orange-opensource/hurl"),
     ("k6", "grafana/k6"),
     ("newman", "postman/newman"),
     ("schemathesis", "schemathesis/schemathesis:stable"),
@@ -29,13 +30,15 @@ const SOURCE_FILES: [&str; 6] = [".cjs", ".js", ".mjs", ".py", ".rb", ".ts"];
 /// Among several services of one image, such as a worker and a dashboard, the one with such a name serves the API.
 const USUAL_SERVICES: [&str; 5] = ["api", "app", "backend", "server", "web"];
 const NODE_PROGRAMS: [&str; 5] = ["node", "npm", "npx", "pnpm", "yarn"];
-/// `go test` needs the whole module, but for these.
-const NO_SOURCES: [&str; 4] = ["node_modules", "scenarios", "stormglass-failures", "target"];
+/// These tools compile the tests, so they need the whole project. That is all but these entries and the hidden ones.
+const BUILD_TOOLS: [&str; 7] = ["cargo", "dotnet", "go", "gradle", "gradlew", "mvn", "mvnw"];
+const NO_SOURCES: [&str; 5] = ["failures", "node_modules", "scenarios", "stormglass-failures", "target"];
+/// The wrapper of Maven reads this hidden folder.
+const MAVEN_SETTINGS: &str = ".mvn";
 
-/// The words of a command that needs no shell. Many images have none.
-fn plain_words(command: &str) -> Option<Vec<String>> {
-    let words = shlex::split(command).filter(|_| !command.contains(|c| "|&;<>()$`*?[{~#\n".contains(c)))?;
-    (!words.first()?.contains('=')).then_some(words)
+fn build_tool(command: &TestCommand) -> Option<&str> {
+    let mut names = command.programs().into_iter().filter_map(|program| program.rsplit('/').next());
+    names.find(|name| BUILD_TOOLS.contains(name))
 }
 
 /// The entry of the working directory that has the path of this word, as in `tests/api.py::test_login` or `--config=a/b`.
@@ -48,13 +51,13 @@ fn entry_named_by(word: &str) -> Option<&str> {
 }
 
 /// Those of the entries of the working directory that the tests need.
-fn needed(words: &[String], entries: &BTreeSet<String>, is_package: impl Fn(&str) -> bool) -> BTreeSet<String> {
-    let program = words.iter().find(|word| !word.contains('=')).map_or("", String::as_str);
-    let named = Vec::from_iter(words.iter().filter_map(|word| entry_named_by(word)));
+fn needed(command: &TestCommand, entries: &BTreeSet<String>, is_package: impl Fn(&str) -> bool) -> BTreeSet<String> {
+    let runs_node = command.programs().iter().any(|program| NODE_PROGRAMS.contains(program));
+    let named = Vec::from_iter(command.words.iter().filter_map(|word| entry_named_by(word)));
     let matching = |fits: &dyn Fn(&str) -> bool| BTreeSet::from_iter(entries.iter().filter(|name| fits(name)).cloned());
 
-    if program == "go" {
-        return matching(&|name| !name.starts_with('.') && !NO_SOURCES.contains(&name));
+    if build_tool(command).is_some() {
+        return matching(&|name| name == MAVEN_SETTINGS || !name.starts_with('.') && !NO_SOURCES.contains(&name));
     }
 
     let is_named = |name: &str| named.iter().any(|pattern| stormglass_kernel::runtime::matches(pattern, name));
@@ -63,38 +66,73 @@ fn needed(words: &[String], entries: &BTreeSet<String>, is_package: impl Fn(&str
     // Without tests on this machine, the image has them, and their settings too.
     if !needed.is_empty() {
         needed.extend(matching(&|name| SETTINGS.split_whitespace().any(|start| name.starts_with(start))));
-        needed.extend(matching(&|name| name == "node_modules" && NODE_PROGRAMS.contains(&program)));
+        needed.extend(matching(&|name| name == "node_modules" && runs_node));
         needed.extend(matching(&|name| SOURCE_FOLDERS.contains(&name) || is_package(name)));
         needed.extend(matching(&|name| SOURCE_FILES.iter().any(|ending| name.ends_with(ending))));
     }
     needed
 }
 
+/// The tests most likely fit the service that has the team's code, and that its users reach.
+fn likely_server<'a>(servers: &'a [Outline], dependencies: &BTreeSet<String>) -> Result<&'a Outline, String> {
+    let candidates = servers.iter().filter(|server| !server.is_job && !dependencies.contains(&server.name));
+    let best = candidates.min_by_key(|server| {
+        let has_usual_name = USUAL_SERVICES.contains(&server.name.as_str());
+        (
+            is_proxy(server),
+            !server.has_own_code(),
+            server.published.is_empty(),
+            server.ports.is_empty(),
+            !has_usual_name,
+        )
+    });
+    best.ok_or_else(|| "no service keeps running, so the tests have nothing to call".into())
+}
+
 /// The lines of the key. `here` is the working directory, and the scenario is one level below it.
 pub fn lines(
-    command: &str,
-    deployment: &Deployment,
+    command: &TestCommand,
+    deployment: &mut Deployment,
+    servers: &[Outline],
     dependencies: &BTreeSet<String>,
     here: &Path,
 ) -> Result<String, String> {
-    let words = shlex::split(command).ok_or("the command of --tests has a quote without an end")?;
-    let program = words.first().ok_or("--tests needs a command, such as 'pytest tests/api'")?;
-    let mut keys: Vec<(&str, Value)> = vec![("command", plain_words(command).map_or(json!(command), |all| json!(all)))];
+    if let Some(tool) = build_tool(command) {
+        deployment.warnings.insert(format!(
+            "`{tool}` compiles the tests in each boot, without the internet; so their image needs the tool and all libraries"
+        ));
+    }
 
-    // The tests most likely fit the service that the team builds, and that its users reach.
-    let mut candidates = deployment.outlines();
-    candidates.retain(|server| !server.is_job && !dependencies.contains(&server.name));
-    candidates.sort_by_key(|server| {
-        let is_built = deployment.images.get(&server.image).is_some_and(|image| image.build.is_some());
-        let is_published =
-            deployment.containers.iter().any(|own| own.service == server.name && !own.published.is_empty());
-        let has_usual_name = USUAL_SERVICES.contains(&server.name.as_str());
-        (is_proxy(server), !is_built, !is_published, server.ports.is_empty(), !has_usual_name)
-    });
+    let mut keys = vec![("command", command.written.clone())];
+    if !command.env.is_empty() {
+        keys.push(("env", json!(command.env)));
+    }
 
-    let server = candidates.first().ok_or("no service keeps running, so the tests have nothing to call")?;
+    match &command.service {
+        Some(service) if deployment.containers.iter().all(|container| container.service != *service) => {
+            return Err(format!("--tests names the service `{service}`, which no compose file has without a profile"));
+        }
+        // The command has found its files in that container before.
+        Some(service) => {
+            keys.push(("service", json!(service)));
+            keys.extend(command.directory.as_ref().map(|directory| ("directory", json!(directory))));
+        }
+        None => keys.extend(guessed_place(command, deployment, likely_server(servers, dependencies)?, here)?),
+    }
+    Ok(keys.iter().fold("tests:\n".into(), |text, (key, value)| format!("{text}  {key}: {value}\n")))
+}
+
+/// The keys that say where the command runs, and with which files.
+fn guessed_place(
+    command: &TestCommand,
+    deployment: &Deployment,
+    server: &Outline,
+    here: &Path,
+) -> Result<Vec<(&'static str, Value)>, String> {
+    let mut keys = Vec::new();
+
     let mut container = deployment.containers.iter().find(|container| container.service == server.name);
-    if let Some((_, image)) = IMAGES_OF_TOOLS.iter().find(|(tool, _)| tool == program) {
+    if let Some((_, image)) = IMAGES_OF_TOOLS.iter().find(|(tool, _)| command.programs().contains(tool)) {
         keys.push(("image", json!(image)));
         container = None;
     } else if container.is_some() {
@@ -111,13 +149,12 @@ pub fn lines(
         let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect();
 
         let is_package = |name: &str| here.join(name).join("__init__.py").exists();
-        let paths = Vec::from_iter(needed(&words, &names, is_package).iter().map(|name| format!("../{name}")));
+        let paths = Vec::from_iter(needed(command, &names, is_package).iter().map(|name| format!("../{name}")));
         if !paths.is_empty() {
             keys.push(("copy", json!(paths)));
         }
     }
-
-    Ok(keys.iter().fold("tests:\n".into(), |text, (key, value)| format!("{text}  {key}: {value}\n")))
+    Ok(keys)
 }
 
 #[cfg(test)]
@@ -126,7 +163,7 @@ mod tests {
 
     fn copied(command: &str, entries: &str) -> String {
         let entries = entries.split(' ').map(String::from).collect();
-        Vec::from_iter(needed(&shlex::split(command).unwrap(), &entries, |name| name == "shop")).join(" ")
+        Vec::from_iter(needed(&TestCommand::parse(command).unwrap(), &entries, |name| name == "shop")).join(" ")
     }
 
     #[test]
@@ -136,14 +173,7 @@ mod tests {
         assert_eq!(copied("npm test", "node_modules package.json src test"), "node_modules package.json src test");
         assert_eq!(copied("hurl --test *.hurl", "a.hurl b.hurl c.txt"), "a.hurl b.hurl");
         assert_eq!(copied("go test ./e2e/...", ".git e2e go.mod internal scenarios"), "e2e go.mod internal");
+        assert_eq!(copied("./mvnw verify", ".env .mvn mvnw pom.xml src target"), ".mvn mvnw pom.xml src");
         assert_eq!(copied("pytest /app/tests", "app pyproject.toml"), "");
-    }
-
-    #[test]
-    fn only_a_command_without_syntax_of_the_shell_is_split() {
-        assert_eq!(plain_words("pytest -k 'not slow'").unwrap(), ["pytest", "-k", "not slow"]);
-        for command in ["URL=x pytest", "a && b", "hurl *.hurl", "echo $HOME"] {
-            assert_eq!(plain_words(command), None, "{command}");
-        }
     }
 }

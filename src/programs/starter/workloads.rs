@@ -20,8 +20,7 @@ const IMAGES: [(System, &str); 6] = [
     (System::S3, "minio rustfs"),
 ];
 /// Parts of the names of the images that have a system's port, and none of its data.
-const PROXIES: [&str; 9] =
-    ["proxy", "nginx", "traefik", "envoy", "caddy", "pgbouncer", "pgpool", "maxscale", "exporter"];
+const PROXIES: [&str; 8] = ["proxy", "nginx", "traefik", "envoy", "caddy", "pgbouncer", "pgpool", "maxscale"];
 /// A command with one of the first and none of the second only uses the tools of a server's image.
 const CLIENT_PROGRAMS: &str = "redis-cli valkey-cli psql pg_dump pg_isready mysql mysqldump mariadb etcdctl mc";
 const SERVER_PROGRAMS: &str = "redis-server valkey-server redis-sentinel valkey-sentinel pg_basebackup mysqld mariadbd etcd server docker-entrypoint.sh run.sh";
@@ -37,12 +36,12 @@ pub struct Picked {
     pub uncovered: BTreeSet<String>,
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_ascii_alphanumeric() && !"-_.".contains(character))
 }
 
 /// The command and the settings, in lower case and without comments.
-fn text_of(server: &Outline) -> String {
+pub fn text_of(server: &Outline) -> String {
     let settings = server.settings.lines().filter(|line| !line.trim_start().starts_with('#'));
     let text = Vec::from_iter(settings.chain([server.command.as_str()]).map(str::trim)).join("\n");
 
@@ -52,7 +51,10 @@ fn text_of(server: &Outline) -> String {
 
 pub fn is_proxy(server: &Outline) -> bool {
     let image = Reference::parse(&server.image).repository.rsplit('/').next().unwrap_or_default();
-    PROXIES.iter().any(|proxy| image.contains(proxy) || server.name.contains(proxy))
+    // Compose names a built image after its project, which says nothing about the service.
+    let has_word = |word: &str| server.name.contains(word) || !server.is_built && image.contains(word);
+
+    PROXIES.into_iter().any(has_word) || has_word("exporter") && !server.has_own_code()
 }
 
 /// Whether a server of Redis has no port without TLS.
@@ -76,10 +78,13 @@ pub fn system_of(server: &Outline) -> Option<System> {
         return None;
     }
 
+    // A server that publishes only other ports is there for those.
+    let ports = if server.published.is_empty() { &server.ports } else { &server.published };
+
     // Many other servers have port 9000, and Garage has no key or bucket until somebody makes them.
     let has_port = |system: System| match system {
         System::S3 => image == "seaweedfs" && server.ports.contains(&8333),
-        _ => system.usual_ports().iter().any(|port| server.ports.contains(port)),
+        _ => system.usual_ports().iter().any(|port| ports.contains(port)),
     };
     let by_image = IMAGES.iter().find(|(_, images)| images.split(' ').any(|known| known == image));
     by_image.or_else(|| IMAGES.iter().find(|(system, _)| has_port(*system))).map(|(system, _)| *system)
@@ -94,50 +99,69 @@ fn names(text: &str, server: &Outline) -> bool {
     })
 }
 
+/// A server with its text. Each pair of servers is compared, so that text is made only once.
+struct Member<'a> {
+    server: &'a Outline,
+    text: String,
+}
+
+fn has_any(text: &str, marks: &[&str]) -> bool {
+    marks.iter().any(|mark| text.contains(mark))
+}
+
 /// Whether a setting of one server has a word of replication, and after that word the name of the other server.
-fn joins(from: &Outline, to: &Outline) -> bool {
-    text_of(from).lines().any(|line| {
+fn joins(from: &Member<'_>, to: &Member<'_>) -> bool {
+    from.text.lines().any(|line| {
         let Some(mark) = JOINS.iter().filter_map(|mark| line.find(mark)).min() else { return false };
         let start_of_word = line[..mark].rfind([' ', '=']).unwrap_or(0);
-        names(&line[start_of_word..], to)
+        names(&line[start_of_word..], to.server)
     })
 }
 
-fn share_data(one: &Outline, other: &Outline, all: &[Outline]) -> bool {
-    let has_any = |text: &str, marks: &[&str]| marks.iter().any(|mark| text.contains(mark));
-    let joins_both = |text: String| {
+/// For each container that sets up replication with a client program: the hosts of the servers that it names.
+fn joined_by_clients(all: &[Outline]) -> Vec<BTreeSet<&Vec<String>>> {
+    let mut joined = Vec::new();
+
+    for text in all.iter().map(text_of) {
         let has_client = words(&text).any(|word| CLIENT_PROGRAMS.split(' ').any(|name| name == word));
-        has_client && has_any(&text, &JOINS_OTHERS) && names(&text, one) && names(&text, other)
-    };
+        if has_client && has_any(&text, &JOINS_OTHERS) {
+            joined.push(all.iter().filter(|server| names(&text, server)).map(|server| &server.hosts).collect());
+        }
+    }
+    joined
+}
 
+fn share_data(one: &Member<'_>, other: &Member<'_>, joined: &[BTreeSet<&Vec<String>>]) -> bool {
     // Redis Cluster and MinIO need not name their peers one by one.
-    let is_clustered = |server| has_any(&text_of(server), &["cluster-enabled yes", "...", "--discovery"]);
-    let are_alike =
-        is_clustered(one) && is_clustered(other) && (one.command == other.command || !text_of(one).contains("..."));
+    let is_clustered = |member: &Member<'_>| has_any(&member.text, &["cluster-enabled yes", "...", "--discovery"]);
+    let has_same_command = one.server.command == other.server.command;
+    let are_alike = is_clustered(one) && is_clustered(other) && (has_same_command || !one.text.contains("..."));
 
-    one.hosts == other.hosts
+    one.server.hosts == other.server.hosts
         || are_alike
         || joins(one, other)
         || joins(other, one)
-        || all.iter().map(text_of).any(joins_both)
+        || joined.iter().any(|hosts| hosts.contains(&one.server.hosts) && hosts.contains(&other.server.hosts))
 }
 
 pub fn pick(all: &[Outline]) -> Picked {
-    let mut groups: Vec<(System, Vec<&Outline>)> = Vec::new();
+    let joined = joined_by_clients(all);
+    let mut groups: Vec<(System, Vec<Member<'_>>)> = Vec::new();
     let mut others = Vec::new();
 
     for server in all.iter().filter(|server| !server.is_job) {
-        let has_streams = || words(&text_of(server)).any(|word| ["js", "jetstream"].contains(&word.trim_matches('-')));
+        let new = Member { server, text: text_of(server) };
+        let has_streams = || words(&new.text).any(|word| ["js", "jetstream"].contains(&word.trim_matches('-')));
 
         match system_of(server) {
             Some(System::Nats) if !has_streams() => others.push((server, ", which has no JetStream")),
             None => others.push((server, "")),
             Some(system) => {
-                let is_related = |(own, members): &mut (System, Vec<&Outline>)| {
-                    *own == system && members.iter().any(|member| share_data(member, server, all))
+                let is_related = |(own, members): &mut (System, Vec<Member<'_>>)| {
+                    *own == system && members.iter().any(|member| share_data(member, &new, &joined))
                 };
                 let mut members = Vec::from_iter(groups.extract_if(.., is_related).flat_map(|(_, members)| members));
-                members.push(server);
+                members.push(new);
                 groups.push((system, members));
             }
         }
@@ -145,14 +169,14 @@ pub fn pick(all: &[Outline]) -> Picked {
 
     let mut uncovered = BTreeSet::new();
     for (server, why) in others {
-        let is_sidecar = groups.iter().flat_map(|(_, members)| members).any(|member| member.name == server.name);
+        let is_sidecar = groups.iter().flat_map(|(_, members)| members).any(|member| member.server.name == server.name);
         let probed = if server.ports.is_empty() { "it declares no port" } else { "only its ports are probed" };
         if !is_sidecar {
             uncovered.insert(format!("the data of `{}`{why}; {probed}", server.name));
         }
     }
 
-    let hosts = |members: Vec<&Outline>| BTreeSet::from_iter(members.iter().flat_map(|member| member.hosts.clone()));
+    let hosts = |members: Vec<Member<'_>>| BTreeSet::from_iter(members.iter().flat_map(|own| own.server.hosts.clone()));
     let workloads = groups.into_iter().map(|(system, members)| (system, Vec::from_iter(hosts(members)))).collect();
     Picked { workloads, uncovered }
 }
@@ -161,7 +185,7 @@ pub fn pick(all: &[Outline]) -> Picked {
 pub mod tests {
     use super::*;
 
-    /// Each server is `NAME IMAGE[:PORT] [COMMAND]`.
+    /// Each server is `NAME IMAGE[:PORT] [COMMAND]`. The team builds the images that have `built` in their names.
     pub fn outlines(servers: &[&str]) -> Vec<Outline> {
         let outline = |line: &&str| {
             let words = Vec::from_iter(line.split(' '));
@@ -172,8 +196,8 @@ pub mod tests {
                 image: words[1].into(),
                 ports: words[1].split(':').filter_map(|port| port.parse().ok()).collect(),
                 command: words[2..].join(" "),
-                settings: String::new(),
-                is_job: false,
+                is_built: words[1].contains("built"),
+                ..Outline::default()
             }
         };
         servers.iter().map(outline).collect()
@@ -199,5 +223,10 @@ pub mod tests {
     #[test]
     fn a_port_names_the_system_of_an_unknown_image() {
         assert_eq!(picked(&["db built:5432", "pool pgbouncer:5432", "php built:9000", "bus nats"]), ["postgres db"]);
+        assert_eq!(picked(&["db nginx-built-db:5432"]), ["postgres db"]);
+
+        let mut frontend = outlines(&["frontend built:3000:3306"]).remove(0);
+        frontend.published.insert(3000);
+        assert!(system_of(&frontend).is_none());
     }
 }

@@ -33,7 +33,7 @@ use self::files::FileWorkload;
 use self::pages::Pages;
 use self::ports::Ports;
 use self::store::{Database, Failover, StoreWorkload};
-pub use self::store::{ID_FIELDS, TOKEN_FIELDS, content_type, placeholders};
+pub use self::store::{ID_FIELDS, TOKEN_FIELDS, content_type, placeholders, watchers};
 pub use self::tests::{Observed, Suspicion, TestOrder, Tests};
 use crate::runner::Task;
 use crate::scenario::{self, System};
@@ -128,7 +128,7 @@ pub fn all_of(stage: &Rc<Stage>, sim: &Sim) -> Vec<Rc<dyn Workload>> {
 
     let is_http = |entry: &scenario::Workload| entry.store().is_some_and(|(system, _)| system == System::Http);
     if stage.scenario.workloads.iter().any(is_http) {
-        all.extend(store::watchers(stage, sim));
+        all.extend(watchers(stage, sim));
     }
 
     if let Some(changes) = Changes::new(stage, sim).filter(|_| !stage.scenario.changes().is_empty()) {

@@ -82,6 +82,13 @@ pub struct Container {
     pub is_read_only: bool,
 }
 
+impl Container {
+    /// Whether its compose file leaves open that it only runs once.
+    pub fn may_be_one_shot(&self) -> bool {
+        self.ports.is_empty() && self.restart != Restart::Always
+    }
+}
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Limits {
     pub memory: Option<u64>,

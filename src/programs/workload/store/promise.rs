@@ -74,6 +74,12 @@ impl Promise {
         self.allowances.insert(Allowance { setting: setting.into(), trigger, window });
     }
 
+    /// Whether a write may be lost although no machine loses its power.
+    pub fn may_lose_with_power(&self) -> bool {
+        let needs_power_loss = |trigger| matches!(trigger, Trigger::PowerLoss | Trigger::FailoverAfterPowerLoss);
+        self.allowances.iter().any(|allowance| !needs_power_loss(allowance.trigger))
+    }
+
     pub fn rest_on(&mut self, setting: &str) {
         self.grounds.insert(setting.into());
     }
