@@ -1,0 +1,4 @@
+GET http://web:8000/visits
+HTTP 200
+[Asserts]
+jsonpath "$.visits" > 0
