@@ -404,6 +404,10 @@ impl SystemUnderTest for Executables {
         }))
     }
 
+    fn has_private_plan(&self, _: &Input) -> bool {
+        self.scenario().is_private
+    }
+
     fn replay(&self, plan: &Path, timeline: &Path) -> Option<Run<Outcome>> {
         let (system, input, outputs) = self.replay_of(plan, timeline)?;
         Some(system.run_alone(&input, &outputs))
