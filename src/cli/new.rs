@@ -226,6 +226,9 @@ fn write_for_deployment(name: &str, args: &Args) -> Result<(), u8> {
     for warning in findings.warnings.difference(&guessed.warnings) {
         print_lines(&[format!("warning: {warning}")]);
     }
+    if corrected.coverage != guessed.coverage {
+        os::err(&format!("the boot has corrected {path}\n"));
+    }
     corrected.coverage.retain(|line| !guessed.coverage.contains(line));
     print_lines(&corrected.coverage);
 

@@ -79,8 +79,10 @@ impl TestCommand {
         };
 
         let all = std::mem::take(&mut self.words);
+        let needs_shell =
+            |word: &String| SEPARATORS.contains(&word.as_str()) || word.starts_with('>') || word == "2>&1";
         let arguments = match &all[..] {
-            _ if all.iter().any(|word| SEPARATORS.contains(&word.as_str())) => return Err(refusal()),
+            _ if all.iter().any(needs_shell) => return Err(refusal()),
             [tool, compose, rest @ ..] if CONTAINER_TOOLS.contains(&tool.as_str()) && compose == "compose" => rest,
             [tool, rest @ ..] if tool.ends_with("-compose") => rest,
             _ => return Err(refusal()),
@@ -150,6 +152,7 @@ mod tests {
         for text in [
             "docker compose up -d && pytest",
             "docker compose run tests",
+            "docker compose exec web pytest >log",
             "docker compose run --entrypoint pytest web tests",
             "docker run --rm tests",
             "make up; docker-compose exec web pytest",

@@ -160,7 +160,7 @@ fn each_key_of_chainsaw_acts_or_gets_a_warning() {
     ));
     let files = [
         (".chainsaw.yaml", "kind: Configuration"),
-        ("a/chainsaw-test.yaml", &test),
+        ("a/chainsaw-test.yaml", test.as_str()),
         ("a/store.yaml", STORE),
         ("shared/make.yaml", "{kind: StepTemplate, spec: {try: [apply: {file: store.yaml}]}}"),
     ];
@@ -195,7 +195,7 @@ fn bindings_that_double_are_cut_off() {
       try: [apply: {{resource: {{apiVersion: v1, kind: ConfigMap, data: {{text: ($text)}}}}}}]
 "
     ));
-    let (steps, warnings) = read_all(&[("chainsaw-test.yaml", &test)], Some("default")).unwrap();
+    let (steps, warnings) = read_all(&[("chainsaw-test.yaml", test.as_str())], Some("default")).unwrap();
 
     assert_eq!(steps, [""; 0]);
     assert_eq!(warnings, ["chainsaw-test.yaml:7: the object with a value that only Chainsaw can compute is left out"]);
