@@ -178,3 +178,91 @@ fn a_sweep_leaves_no_mounted_file_in_the_cache() {
     };
     assert!(cache_has("BusyBox") && !cache_has("hunter-in-a-file"));
 }
+
+/// `app` writes a file to a volume that `backup` reads. `SYNC` stands for what follows that write.
+const SHARED_VOLUME: &str = "
+services:
+  app:
+    image: box
+    command: ['test -e /started || { touch /started; sync; sleep 2; echo kept >/data/a; SYNC; }; sleep 999']
+    volumes: [data:/data]
+  backup: {image: box, command: [echo >>/starts; sync /starts /; sleep 999], volumes: ['data:/data:ro']}
+volumes: {data: }
+";
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_power_loss_hits_a_shared_volume_and_stops_its_readers_only_if_it_has_unsynced_changes() {
+    let scenario = |target: &str, starts: u32| {
+        let steps = format!("steps: [{{wait: 3s}}, {{power_loss: {{target: {target}, restart_after: 1s}}}}]");
+        let of_backup = format!("{{hosts: [backup], command: [sh, -c, 'test $(wc -l </starts) = {starts}']}}");
+        format!("{steps}\nchecks: [{of_backup}, {{hosts: [app], command: [grep, kept, /data/a]}}]")
+    };
+    let unsynced = SHARED_VOLUME.replace("SYNC", "true");
+
+    assert_has(&services(&scenario("app", 2), &unsynced).exits(10, "run s.yaml --seeds 0..8"), &["grep"]);
+    services(&scenario("app", 1), &SHARED_VOLUME.replace("SYNC", "sync")).exits(0, "run s.yaml --seeds 0..8");
+    services(&scenario("backup", 2), &unsynced).exits(0, "run s.yaml --seeds 0..8");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_disk_fault_hits_a_shared_volume() {
+    let compose = "
+services:
+  app: {image: box, command: ['sleep 4; touch /data/a || touch /refused; sleep 999'], volumes: [data:/data]}
+  other: {image: box, command: [sleep 999], volumes: [data:/data]}
+volumes: {data: }
+";
+    let steps = "steps: [{wait: 1s}, {disk_read_only: {target: other, for: 3s}}]\n";
+    services(&(check("test -e /refused") + steps), compose).exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn nested_bind_mounts_share_their_files_and_each_has_its_own_user() {
+    let compose = "
+services:
+  inner: {image: box, user: '999', command: [echo new >>/data/a; sleep 999], volumes: [./all/data:/data]}
+  app: {image: box, user: '1000', command: [touch /all/b; sleep 999], volumes: [./all:/all]}
+";
+    let script =
+        "grep old /all/data/a; grep new /all/data/a; test $(stat -c %u /all)/$(stat -c %u /all/data/a) = 1000/999";
+    services(&check(script), compose).with("all/data/a", "old\n").exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn the_tcp_sysctls_of_a_service_end_its_dead_connections() {
+    const CLIENT: &str = r#"
+import socket, time
+time.sleep(1)
+idle, busy = socket.create_connection(("db", 1)), socket.create_connection(("db", 1))
+idle.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+time.sleep(4)
+busy.send(b"x")
+for wait in [lambda: idle.recv(1), lambda: busy.recv(1), lambda: socket.create_connection(("db", 1))]:
+    try:
+        wait()
+    except TimeoutError:
+        open("/timeouts", "a").write(f"{time.monotonic()}\n")
+time.sleep(999)
+"#;
+    let scenario = "
+name: s
+compose: c.yaml
+images: {box: {packages: {python3: [/usr/bin/python3, /usr/lib/python3.*]}, entrypoint: [python3, -S]}}
+for: 25s
+steps: [{wait: 2s}, {partition: {from: app, to: db, for: 20s}}]
+checks: [{hosts: [app], command: [python3, -S, -c, 'assert len(list(open(\"/timeouts\"))) == 3']}]
+";
+    let compose = |sysctls: &str| {
+        format!(
+            "services:
+  db: {{image: box, command: [-c, 'import socket, time; s = socket.create_server((\"\", 1)); time.sleep(999)']}}
+  app: {{image: box, command: [/client.py], volumes: ['./client.py:/client.py:ro'], sysctls: [{sysctls}]}}"
+        )
+    };
+    let place = |sysctls: &str| Place::new(scenario).with("client.py", CLIENT).with("c.yaml", &compose(sysctls));
+
+    let names = ["keepalive_time", "keepalive_intvl", "keepalive_probes", "retries2", "syn_retries"];
+    let short = names.map(|name| format!("net.ipv4.tcp_{name}=2")).join(", ");
+    assert!(!place(&short).exits(0, "run s.yaml").contains("`sysctls`"));
+    assert_has(&place("net.core.somaxconn=9").exits(10, "run s.yaml"), &["without effect: `sysctls`"]);
+}
