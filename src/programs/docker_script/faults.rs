@@ -108,6 +108,7 @@ impl<'s> Writer<'s> {
     fn injection(&mut self, act: &Act, lasting: Duration, hits_request: bool) -> Result<Injection, String> {
         const NO_POWER_LOSS: &str = "a kill that closes no connection stands in, and unsynced data is not lost";
         const NO_DISK_CALL: &str = "a kill at a fixed time stands in for the one at a disk call";
+        const SILENT_WHILE_DOWN: &str = "a stopped container answers nothing, where the simulator refuses connections";
 
         let keys = if let Detail::OnHost(keys) = &act.detail { keys } else { &Value::Null };
         if act.kind.targets == Targets::Link {
@@ -123,22 +124,23 @@ impl<'s> Writer<'s> {
             matches!(act.kind.properties.disk, OnDisk::FailsCalls | OnDisk::Fills | OnDisk::MakesReadOnly);
 
         Ok(match (act.kind.name, &act.detail) {
-            ("kill", _) => exact(format!("kill({host}, {time})")),
+            ("kill", _) => inexact(format!("kill({host}, {time})"), SILENT_WHILE_DOWN),
             ("kill_at_disk_call", _) => inexact(format!("kill({host}, {time})"), NO_DISK_CALL),
             (name, _) if (cuts_power || name == "silent_kill") && network_owner != act.target => inexact(
                 format!("kill({host}, {time})"),
                 "a kill stands in, since the container uses the network of another",
             ),
-            ("silent_kill", _) => exact(format!("kill_silently({host}, {time})")),
+            ("silent_kill", _) => inexact(format!("kill_silently({host}, {time})"), SILENT_WHILE_DOWN),
             _ if cuts_power => inexact(format!("kill_silently({host}, {time})"), NO_POWER_LOSS),
             ("terminate", _) => {
                 let grace = key::<Span>(keys, "grace").map(Span::get);
                 let downtime = seconds(grace.unwrap_or_default() + lasting);
-                exact(format!("terminate({host}, {}, {downtime})", seconds(grace.unwrap_or(lasting))))
+                let call = format!("terminate({host}, {}, {downtime})", seconds(grace.unwrap_or(lasting)));
+                inexact(call, SILENT_WHILE_DOWN)
             }
             ("new_address", _) => {
                 self.has_new_address = true;
-                exact(format!("move({host}, {time})"))
+                inexact(format!("move({host}, {time})"), SILENT_WHILE_DOWN)
             }
             ("out_of_memory", _) => exact(format!("kill_largest_process({host})")),
             ("freeze", _) => exact(format!("freeze({host}, {time})")),

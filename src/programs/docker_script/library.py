@@ -23,10 +23,12 @@ import tempfile
 import threading
 import time
 import urllib.parse
+from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 PROJECT = f"failure-{secrets.token_hex(4)}"
 WORK = Path(tempfile.gettempdir(), PROJECT)
@@ -35,6 +37,9 @@ VERBOSE = "--verbose" in sys.argv
 ENDING = threading.Event()
 FIRST_ADDRESSES: dict[str, list[str]] = {}
 CLIENT = "this machine"
+RUNNER = "test-runner-1"
+PASSES_IN_A_ROW = 3
+SUITES: list[Tests] = []
 
 
 class Inconclusive(Exception):
@@ -79,7 +84,8 @@ def read_project(files: list[str], *options: str, variables: list[str] | None = 
     os.chdir(folders[0])
     flags = [f"--file={file}" for file in files]
     project = json.loads(call("docker", "compose", *flags, *options, "config", "--format=json"))
-    COMPOSE.extend([f"--project-directory={Path(files[0]).parent}", *options])
+    # A control reads the project again, so the options replace earlier ones.
+    COMPOSE[6:] = [f"--project-directory={Path(files[0]).parent}", *options]
 
     for name, volume in project.get("volumes", {}).items():
         is_memory = volume.get("driver_opts", {}).get("type") == "tmpfs"
@@ -100,6 +106,11 @@ def isolate(name: str, service: Any, project: Any) -> None:
     service.setdefault("image", f"{project['name']}-{name}")
     service.get("build", {}).pop("tags", None)
     service["logging"] = {"driver": "json-file"}
+
+    # Compose leaves out an optional service whose profile is off, but keeps the references to it.
+    for other in set(service.get("depends_on", {})) - set(project["services"]):
+        del service["depends_on"][other]
+
     if "container_name" in service:
         for key, network in service.get("networks", {}).items():
             aliases = [*(network or {}).get("aliases", []), service["container_name"]]
@@ -374,18 +385,97 @@ def add_test_runner(project: Any, like: str | None, image: str | None, directory
     project["services"]["test-runner"] = runner
 
 
+def cases_in(xml: str) -> list[tuple[str, str]]:
+    """The name of each test in a JUnit report, and how it has ended. Any other text has none."""
+    try:
+        elements = list(ElementTree.fromstring(xml).iter())
+    except ElementTree.ParseError:
+        return []
+
+    cases = []
+    for case in [element for element in elements if element.tag.rpartition("}")[2] == "testcase"]:
+        name = case.get("name", "")
+        if case.get("classname", "") not in ("", name):
+            name = f"{case.get('classname')}.{name}"
+
+        # A test that has passed only when its tool ran it again has failed.
+        tags = {child.tag.rpartition("}")[2] for child in case}
+        if tags & {"failure", "error", "flakyFailure", "flakyError"}:
+            cases.append((name, "failed"))
+        else:
+            cases.append((name, "skipped" if "skipped" in tags else "passed"))
+    return cases
+
+
+class Pass:
+    """What one run of the test command has shown. It has no exit code if it has not ended."""
+
+    def __init__(self, code: int | None, cases: list[tuple[str, str]]):
+        self.code = code
+        self.cases = cases
+        self.passed = {name for name, ending in cases if ending == "passed"}
+        self.is_clean = code == 0 and all(ending != "failed" for _, ending in cases)
+
+    def ending(self) -> str:
+        return "the tests do not end" if self.code is None else f"the tests exit with {self.code}"
+
+
+class Baseline:
+    """What two passes without faults have shown. A test that has failed in one of them is left out."""
+
+    def __init__(self, first: Pass, second: Pass):
+        names = [{name for name, _ in own.cases} for own in (first, second)]
+        words = [set(re.findall(r"[^\W_]+", " ".join(own))) for own in names]
+        self.lasting_names = names[0] & names[1]
+        self.lasting_words = {word for word in words[0] & words[1] if word.isalpha()}
+
+        self.must_pass = self.count(first, "passed") & self.count(second, "passed")
+        self.may_fail = self.count(first, "failed") | self.count(second, "failed")
+        self.codes = {0, first.code, second.code} - {None} if self.may_fail else {0}
+
+    def test_of(self, name: str) -> str:
+        """A name may have a fresh ID in each pass."""
+        if name in self.lasting_names:
+            return name
+        return re.sub(r"[^\W_]+", lambda word: word[0] if word[0] in self.lasting_words else "*", name)
+
+    def count(self, one: Pass, ending: str) -> Counter[str]:
+        return Counter(self.test_of(name) for name, own in one.cases if own == ending)
+
+    def failures_in(self, one: Pass) -> dict[str, str]:
+        """By test, what is wrong. The command as a whole has an empty name."""
+        failures = {test: f"the test `{test}` fails" for test in self.count(one, "failed") - self.may_fail}
+        for test in self.must_pass - self.count(one, "passed"):
+            failures.setdefault(test, f"the test `{test}` is skipped, or has not run")
+
+        if one.code not in self.codes and not (failures and one.cases):
+            return {"": one.ending(), **failures}
+        return failures
+
+
 class Tests:
     """The test command. On `localhost` it reaches the published ports, and those of its service."""
 
     def __init__(self, command: list[str], copy: dict[str, str], ports: dict[str, str], like: str | None, limit: float):
-        self.command = command
         self.ports = ports
         self.like = like
         self.limit = limit
+        self.passes = 0
+        self.passes_in_a_row = 0
+        self.failed: set[str] = set()
+        SUITES.append(self)
+
+        # With these options, pytest writes a report, and Go repeats no result from its cache.
+        options = {"PYTEST_ADDOPTS": "--junitxml=/tmp/stormglass-junit.xml", "GOFLAGS": "-count=1"}
+        variables = dict(line.partition("=")[::2] for line in inspect(RUNNER)["Config"]["Env"])
+        flags = [f"--env={name}={option} {variables.get(name, '')}".rstrip() for name, option in options.items()]
+        self.command = ["docker", "exec", *flags, f"{PROJECT}-{RUNNER}", *command]
+
         for source, target in copy.items():
             # Docker merges the content of a folder only if its path ends with a dot.
             content = str(Path(source).absolute()) + ("/." if Path(source).is_dir() else "")
-            call("docker", "cp", "--follow-link", content, f"{PROJECT}-test-runner-1:{target}")
+            call("docker", "cp", "--follow-link", content, f"{PROJECT}-{RUNNER}:{target}")
+        self.known_files = self.xml_files(self.root())
 
     def forward_ports(self) -> None:
         own = {str(port): f"{self.like}:{port}" for port in listening_ports(self.like)} if self.like else {}
@@ -395,17 +485,82 @@ class Tests:
             for address in addresses(host)[:1]:
                 rules.append(f"OUTPUT -d 127.0.0.1 -p tcp --dport {port} -j DNAT --to {address}:{inner}")
         for rule in rules:
-            in_network("test-runner-1", "iptables", "-w", "-t", "nat", "-I", *rule.split())
+            in_network(RUNNER, "iptables", "-w", "-t", "nat", "-I", *rule.split())
+
+    def root(self) -> str:
+        """The files of its container, whose image need not have a program that reads them."""
+        return f"/proc/{inspect(RUNNER)['State']['Pid']}/root/"
+
+    def xml_files(self, root: str) -> set[str]:
+        """Each is the time of a file's last change, a space, and its path."""
+        of_kernel = [word for name in ["proc", "sys"] for word in ["-path", root + name, "-prune", "-o"]]
+        wanted = ["-type", "f", "-name", "*.xml", "-printf", r"%C@ %P\0"]
+        return set(as_root("find", root, *of_kernel, *wanted, check=False).split("\0")) - {""}
+
+    def take_reports(self) -> list[tuple[str, str]]:
+        """Reads only what this pass has written, and deletes it, since some tools add to an old report."""
+        root = self.root()
+        files = self.xml_files(root)
+
+        cases = []
+        for path in [root + file.partition(" ")[2] for file in sorted(files - self.known_files)]:
+            if own := cases_in(as_root("cat", path, check=False)):
+                as_root("rm", "-f", path, check=False)
+                cases += own
+        self.known_files = files
+        return cases
+
+    def run(self) -> Pass:
+        self.forward_ports()
+        self.passes += 1
+        try:
+            code = subprocess.run(self.command, capture_output=not VERBOSE, timeout=self.limit).returncode
+        except subprocess.TimeoutExpired:
+            call("docker", "restart", f"{PROJECT}-{RUNNER}")
+            code = None
+        return Pass(code, self.take_reports())
+
+    def learn(self, needed: str | None) -> None:
+        """Runs the tests without faults. `needed` is the test that has failed in the simulator."""
+        began = time.monotonic()
+        first = self.run()
+
+        # A server may still be starting, so a failure is taken as usual only after some seconds.
+        while not first.is_clean and time.monotonic() < began + (min(10, self.limit) if first.passed else self.limit):
+            time.sleep(2)
+            first = self.run()
+
+        second = self.run()
+        self.baseline = Baseline(first, second)
+        if not (first.is_clean and second.is_clean) and not (self.baseline.must_pass and self.baseline.may_fail):
+            worse = second if first.is_clean else first
+            raise Inconclusive(f"even without a fault, {'a test fails' if worse.code == 0 else worse.ending()}")
+
+        if needed and self.baseline.test_of(needed) in self.left_out():
+            raise Inconclusive(f"even without a fault, the test `{needed}` fails")
+        if self.left_out():
+            print(f"these tests fail without any fault, so they are left out: {sorted(self.left_out())}")
+
+    def left_out(self) -> set[str]:
+        return set(self.baseline.may_fail)
+
+    def failures(self) -> dict[str, str]:
+        return self.baseline.failures_in(self.run())
+
+    def use(self) -> None:
+        """A pass during the faults may fail. Only the passes after the last of these count."""
+        self.run()
+        self.passes_in_a_row = 0
+        self.failed = set()
 
     def problem(self) -> str | None:
-        self.forward_ports()
-        try:
-            command = ["docker", "exec", f"{PROJECT}-test-runner-1", *self.command]
-            code = subprocess.run(command, capture_output=not VERBOSE, timeout=self.limit).returncode
-        except subprocess.TimeoutExpired:
-            call("docker", "restart", f"{PROJECT}-test-runner-1")
-            return "the tests do not end"
-        return f"the tests exit with {code}" if code else None
+        while self.passes_in_a_row < PASSES_IN_A_ROW:
+            if failures := self.failures():
+                self.passes_in_a_row = 0
+                self.failed.update(failures)
+                return next(iter(failures.values()))
+            self.passes_in_a_row += 1
+        return None
 
 
 class Server:
@@ -689,7 +844,27 @@ def clean_up() -> None:
         print(f"only root can remove {WORK}")
 
 
-def main(prepare: Callable[[], Callable[[], str | None]], attempts: int) -> int:
+def run_control(prepare: Callable[[], Any]) -> None:
+    """Tests may fail after many passes without any fault, as at a limit of logins. A new project shows that."""
+    suspects = SUITES[-1].failed
+    passes = SUITES[-1].passes
+    if not suspects:
+        return
+
+    print(f"control: {passes} passes of the tests in a new project, without faults")
+    clean_up()
+    WORK.mkdir(mode=0o700)
+    prepare()
+
+    control = SUITES[-1]
+    failed = control.left_out()
+    while not failed & suspects and control.passes < passes:
+        failed |= set(control.failures())
+    if shared := sorted(failed & suspects):
+        raise Inconclusive(f"{f'the test `{shared[0]}`' if shared[0] else 'the command'} also fails without any fault")
+
+
+def main(prepare: Callable[[], Callable[[], str | None]], attempts: int, control: Any = None) -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--attempts", type=int, default=attempts, help="how often the faults come (%(default)s)")
     parser.add_argument("--verbose", action="store_true", help="print the output of tests and containers, unmasked")
@@ -703,6 +878,8 @@ def main(prepare: Callable[[], Callable[[], str | None]], attempts: int) -> int:
         for count in range(1, attempts + 1):
             print(f"attempt {count} of {attempts}")
             if found := attempt():
+                if control:
+                    control()
                 print(f"THE FAILURE SHOWED: {found}")
                 return 1
         print("the failure did not show")

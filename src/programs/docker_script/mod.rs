@@ -23,7 +23,7 @@ use stormglass_lab::__private::{Words, keep_secret, masked};
 use stormglass_lab::base::visible_line;
 
 use self::faults::Fault;
-use self::python::{Withheld, list, seconds, text, texts};
+use self::python::{Withheld, list, optional, seconds, text, texts};
 use self::symptom::Symptom;
 use crate::images::{Images, sources_of};
 use crate::scenario::{System, TEST_RUNNER};
@@ -34,7 +34,7 @@ const TITLE: &str = "\"\"\"Shows a failure of a compose file on real Docker. Sto
 const USAGE: &str = "
 It starts the services in a project of its own, with new volumes, no published port, and copies of writable bind mounts.
 It removes that project at its end. It needs Python 3.10, Linux and a Docker daemon of root with Compose 2.
-It runs `nsenter`, `iptables` and `ss` in the networks of its containers, as root or by `sudo -n`.
+It runs `nsenter`, `iptables` and `ss` in the networks of its containers, and reads their reports, as root or by `sudo -n`.
 
 Exit codes: 1 if the failure showed, 0 if it did not, and 2 if the script cannot tell.
 \"\"\"";
@@ -128,9 +128,9 @@ impl DockerScript {
         let faults = writer.faults(outcome.answer.planned(), is_of_data)?;
 
         let (project, archives) = writer.project(stem)?;
-        let mut clients = writer.clients()?;
+        let mut clients = writer.clients(outcome)?;
         let attempt = writer.attempt(&symptom, outcome, &faults, &mut clients)?;
-        let notes = writer.notes(&faults, outcome);
+        let notes = writer.notes(&faults);
 
         let mut lines = Vec::new();
         for (variable, shown) in writer.withheld.variables() {
@@ -144,7 +144,12 @@ impl DockerScript {
 
         let has_stand_in = faults.iter().any(|fault| !fault.stand_ins.is_empty());
         let attempts = if has_stand_in { ATTEMPTS_WITH_STAND_IN } else { ATTEMPTS };
-        let text = assemble(&headline, &notes, &lines, &attempt, attempts);
+        let mut options = format!("attempts={attempts}");
+        if scenario.tests.is_some() && symptom == Symptom::NoRecovery {
+            options += ", control=lambda: run_control(prepare)";
+        }
+
+        let text = assemble(&headline, &notes, &lines, &attempt, &options);
         Ok(Self { text, notes, archives })
     }
 
@@ -167,7 +172,7 @@ impl DockerScript {
     }
 }
 
-fn assemble(headline: &str, notes: &[String], prepare: &[String], attempt: &[String], attempts: u32) -> String {
+fn assemble(headline: &str, notes: &[String], prepare: &[String], attempt: &[String], options: &str) -> String {
     let mut own = String::from("def prepare() -> Callable[[], str | None]:\n");
     for line in prepare {
         own += &format!("    {line}\n");
@@ -184,7 +189,7 @@ fn assemble(headline: &str, notes: &[String], prepare: &[String], attempt: &[Str
         comments += &format!("# {}\n", visible_line(line));
     }
 
-    let end = format!("sys.exit(main(prepare, attempts={attempts}))");
+    let end = format!("sys.exit(main(prepare, {options}))");
     let library::Excerpt { imports, constants, functions } = library::excerpt_for(&format!("{own}\n{end}"));
     format!(
         "#!/usr/bin/env python3\n{TITLE}\n{USAGE}\n\n{imports}\n\n\n{comments}{own}\n\n\n\
@@ -276,7 +281,7 @@ impl Writer<'_> {
         Ok((lines, archives))
     }
 
-    fn clients(&mut self) -> Result<Clients, String> {
+    fn clients(&mut self, outcome: &Outcome) -> Result<Clients, String> {
         let scenario = self.scenario;
         let mut clients = Clients::default();
 
@@ -298,8 +303,12 @@ impl Writer<'_> {
 
         if let Some(tests) = &scenario.tests {
             clients.lines.push(format!("tests = {}", self.tests(tests)?));
-            clients.loads.push("tests.problem".into());
-            clients.add_check("tests.problem".into(), tests.time_limit());
+            let needed = symptom::failed_test(&outcome.message).filter(|name| masked(name) == *name);
+            clients.lines.push(format!("tests.learn(needed={})", optional(needed)));
+
+            clients.loads.push("tests.use".into());
+            clients.checks.push("tests.problem".into());
+            clients.within = tests.time_limit();
         }
 
         for workload in &scenario.workloads {
@@ -371,7 +380,7 @@ impl Writer<'_> {
         Ok(format!("stays_broken({}, within={}, cured_by={})", list(checks.to_vec()), seconds(within), texts(cured)))
     }
 
-    fn notes(&self, faults: &[Fault], outcome: &Outcome) -> Vec<String> {
+    fn notes(&self, faults: &[Fault]) -> Vec<String> {
         let scenario = self.scenario;
         let mut notes = Vec::new();
 
@@ -384,9 +393,6 @@ impl Writer<'_> {
             notes.push("the script runs only `setup`, `tests` and `http`, and not the scenario's other clients".into());
         }
 
-        if scenario.tests.is_some() && outcome.answer.warnings.iter().any(|warning| warning.contains("left out")) {
-            notes.push("the script needs all tests to pass; take the failing ones out of `tests.command`".into());
-        }
         for (variable, shown) in self.withheld.variables() {
             notes.push(format!("set {variable} to this text, with its secret filled in: {shown}"));
         }

@@ -91,8 +91,6 @@ impl Symptom {
                 let is_of_new_writes = what.starts_with("does not serve") || what.starts_with("shows none");
                 is_of_new_writes.then_some(Self::NoRecovery)
             }
-            // A script sees only the exit code of the tests.
-            (Verdict::LivenessViolation, None) if line.ends_with(": it is skipped") => None,
             (Verdict::LivenessViolation, None) if line.starts_with("the test") => Some(Self::NoRecovery),
             (Verdict::LivenessViolation, None) if line.contains("` is not ready after the faults") => {
                 Some(Self::NotReady)
@@ -101,6 +99,12 @@ impl Symptom {
             _ => None,
         }
     }
+}
+
+/// The test that the first line of a message names.
+pub fn failed_test(message: &str) -> Option<&str> {
+    let (name, _) = message.lines().next()?.strip_prefix("the test `")?.split_once("` fails after the faults")?;
+    Some(name)
 }
 
 /// The service whose restart has ended the failure in the simulator.
@@ -122,5 +126,15 @@ mod tests {
 
         let silent_child = "`web` has a child process `sh` that crashed at 5.1: killed by signal 11";
         assert_eq!(Symptom::read(Verdict::Crash, silent_child), None);
+    }
+
+    #[test]
+    fn a_script_checks_that_tests_recover_and_not_what_they_get_during_a_fault() {
+        let stuck = "the test `api.buy` fails after the faults: it is skipped";
+        assert_eq!(Symptom::read(Verdict::LivenessViolation, stuck), Some(Symptom::NoRecovery));
+        assert_eq!(failed_test(stuck), Some("api.buy"));
+
+        let wrong = "the test `api.login` gets a wrong answer at 5.100: expected 403, got 200";
+        assert_eq!(Symptom::read(Verdict::SafetyViolation, wrong), None);
     }
 }

@@ -56,6 +56,37 @@ fn a_script_names_its_stand_ins_and_has_text_as_text_and_no_secret() {
     assert_has(&place.exits(2, "script s.yaml --out compose.yaml"), &["already exists"]);
 }
 
+/// Judges reports by the functions of the scripts, against a baseline in which `old` fails.
+const JUDGE: &str = r#"
+import sys
+sys.dont_write_bytecode = True
+sys.path.insert(0, "src/programs/docker_script")
+from library import Baseline, Pass, cases_in
+
+def one(code, **tests):
+    cases = "".join(f"<testcase name='{name}'>{inner}</testcase>" for name, inner in tests.items())
+    return Pass(code, cases_in(f"<testsuite>{cases}</testsuite>"))
+
+baseline = Baseline(one(1, buy="", user_17="", old="<error/>"), one(1, buy="", user_42="", old="<error/>"))
+for later in [
+    one(1, buy="", user_3="", old="<error/>"),
+    one(0, buy="<failure/>", user_3=""),
+    one(0, buy="<flakyFailure/>", user_3=""),
+    one(0, buy="<skipped/>", user_3=""),
+    one(1, buy="", user_3="<failure/>", old="<error/>"),
+    one(7, buy="", user_3=""),
+]:
+    print(list(baseline.failures_in(later)), end=" ")
+"#;
+
+#[test]
+fn a_script_judges_each_test_of_a_report_whatever_the_exit_code() {
+    let mut python = Command::new("/usr/bin/python3");
+    python.args(["-c", JUDGE]);
+
+    assert_eq!(Place::ends(0, python), "[] ['buy'] ['buy'] ['buy'] ['user_*'] [''] ");
+}
+
 #[test]
 fn what_no_script_can_show_is_refused() {
     let kill = json!({"kill": {"target": "web", "restart_after": "1s"}});
