@@ -32,6 +32,7 @@ mod http_services;
 mod hunts;
 mod images;
 mod linux;
+mod losses;
 mod manifests;
 mod messages;
 mod nodes;

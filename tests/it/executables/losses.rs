@@ -1,0 +1,81 @@
+//! Who may lose writes, and what a hunt makes of that. They need the Debian packages `python3` and `redis-server`.
+
+use super::{Place, assert_has};
+
+const COMPOSE: &str = "services:
+  web: {image: notes, command: python3 -S /app/notes.py HABIT, volumes: [./app:/app:ro], restart: always}
+  db: {image: redis, command: redis-server --save '' --protected-mode no, restart: always}
+";
+const SCENARIO: &str = "name: s
+compose: compose.yaml
+dependencies: [db]
+images:
+  redis: {packages: [redis-server]}
+  notes: {packages: {python3: [/usr/bin/python3, /usr/lib/python3.*]}}
+workloads: [{hosts: web, within: 10s, http: {write: {path: /$(KEY), body: $(VALUE)}, read: {path: /$(KEY)}}}]
+for: 4s
+";
+const KILL_WEB: &str = "kill: {target: web, restart_after: 200ms}";
+const KILL_DB: &str = "kill: {target: db, restart_after: 200ms}";
+const LOST: &str = "lost acknowledged writes";
+
+fn notes(habit: &str, steps: &str, more: &str) -> Place {
+    Place::new(&format!("{SCENARIO}steps: [wait: 1s, {steps}]\n{more}"))
+        .with("compose.yaml", &COMPOSE.replace("HABIT", habit))
+        .with("app/notes.py", include_str!("notes.py"))
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_loss_fails_a_hunt_and_its_merge_unless_the_scenario_accepts_it() {
+    let strict = notes("stores", KILL_DB, "");
+    assert_has(&strict.exits(20, "hunt s.yaml --seeds 0..1"), &["`may_lose: [db]`", "s: 1 run, 1 failed"]);
+    strict.exits(20, "merge failures");
+    notes("stores", KILL_DB, "may_lose: [web]").exits(20, "hunt s.yaml --seeds 0..1");
+
+    let accepting = notes("stores", KILL_DB, "may_lose: [db]");
+    for command in ["hunt s.yaml --seeds 0..1", "merge failures"] {
+        assert_has(&accepting.exits(0, command), &["s: 1 run, 0 failed, 1 with an accepted loss"]);
+    }
+    accepting.exits(20, "merge failures --fail-on data-loss");
+    accepting.exits(20, "run failures/accepted-data-loss/accepted-data-loss.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_database_that_the_service_never_calls_excuses_nothing() {
+    let told = notes("ignores", &format!("{KILL_WEB}, wait: 1s, {KILL_DB}"), "may_lose: [db]").exits(10, "run s.yaml");
+    assert!(told.contains(LOST) && !told.contains("without the steps"), "{told}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_database_excuses_no_write_that_is_lost_without_its_restart() {
+    let steps = format!("{KILL_WEB}, wait: 1s, {KILL_DB}");
+
+    assert_has(&notes("counts", &steps, "may_lose: [db]").exits(10, "run s.yaml"), &[LOST, "without the steps"]);
+    notes("stores", &steps, "may_lose: [db]").exits(20, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_stored_plan_that_accepts_a_loss_replays() {
+    let place = notes("stores", KILL_DB, "").with("s.yaml", include_str!("plan-10.yaml"));
+    assert_has(&place.exits(20, "run s.yaml --format json"), &["accepted-data-loss"]);
+}
+
+#[test]
+fn may_lose_names_servers() {
+    assert_has(&Place::of_client("true", "may_lose: [bd]").exits(2, "run s.yaml"), &["no `bd` for `may_lose`"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn shards_merge_only_if_they_have_mounted_the_same_code() {
+    let shard = |part: &str| format!("hunt s.yaml --seeds 0..2 --shard {part} --failures app/found");
+    let place = notes("stores", KILL_WEB, "");
+
+    // The second shard sees the output of the first one in its mount.
+    place.exits(0, &shard("1/2"));
+    place.exits(0, &shard("2/2"));
+    place.exits(0, "merge app/found");
+
+    let place = place.with("app/notes.py", &format!("{}# Changed.\n", include_str!("notes.py")));
+    place.exits(0, &shard("2/2"));
+    assert_has(&place.exits(13, "merge app/found"), &["shards of different scenarios, images or mounted files"]);
+}
