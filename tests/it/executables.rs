@@ -44,6 +44,7 @@ mod seccomp;
 mod servers;
 mod services;
 mod shell;
+mod starter;
 mod steps;
 mod storms;
 

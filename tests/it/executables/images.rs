@@ -5,7 +5,7 @@ use std::process::Command;
 use super::{Place, assert_has};
 
 /// Makes `all.tar`, as `docker save one:1 two:1` does. The layer has this machine's shell.
-const SAVE: &str = r#"
+pub const SAVE: &str = r#"
 tar -chzf layer /bin/sh /bin/sleep $(ldd /bin/sh /bin/sleep | grep -o '/[^ ]*\.so[^ ]*' | sort -u)
 for name in one two; do
     echo '{"config": {"Cmd": ["sleep", "999"], "Env": ["NAME='$name'"],
@@ -16,7 +16,7 @@ tar -cf all.tar manifest.json one two layer
 chmod +x bin/*
 "#;
 
-const PODMAN: &str = r#"#!/bin/sh
+pub const PODMAN: &str = r#"#!/bin/sh
 echo "$*" >>calls
 case $* in
     "image inspect one:1") ;;
