@@ -1,7 +1,7 @@
 //! Tells a team's own services from the stock servers that they only use.
 //!
-//! Who builds or mounts code decides most. The lists of names serve a deployment whose images are all pulled, and a stock
-//! server that mounts a script.
+//! Who builds or mounts code decides most. The lists of names serve a deployment whose images are all pulled, and a
+//! stock server that mounts a script.
 
 use std::collections::BTreeSet;
 
