@@ -3,6 +3,8 @@
 from dataclasses import dataclass, field
 from enum import Enum
 
+Needs = dict[str, tuple[str, ...]]
+
 
 class Shows(Enum):
     """What makes a bug a failure of the run."""
@@ -27,21 +29,25 @@ class Bug:
     # The suite has this test of suite.py.
     test: str = "item_round_trip"
     # Both twins get one of these values for each variable.
-    needs: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    needs: Needs = field(default_factory=dict)
     # The last fault waits for this line of the service's log.
     moment: str | None = None
 
 
-WORKER = {"WORKER": ("yes",)}
-SMALL_POOL = {"POOL_SIZE": ("1", "2", "3")}
-POOL = {"POOL_SIZE": ("1", "2", "4", "8")}
-BREAKER = {"COOL_DOWN": ("2", "3")}
+WORKER: Needs = {"WORKER": ("yes",)}
+# Without a breaker and a read-only mode, a request meets the bug of a pool itself, and so gets its mark.
+DIRECT: Needs = {"COOL_DOWN": ("0",), "READ_ONLY_FOR": ("0",)}
+SMALL_POOL = DIRECT | {"POOL_SIZE": ("1", "2", "3")}
+POOL = DIRECT | {"POOL_SIZE": ("1", "2", "4", "8")}
+BREAKER: Needs = {"COOL_DOWN": ("2", "3")}
+# The service must stay up during the fault, and give up on Redis before the fault ends.
+ANSWERS_SOON: Needs = {"ON_ERROR": ("answer", "trace"), "RETRIES": ("0",), "STORE_TIMEOUT": ("1",)}
 
 BUGS = (
     Bug("pool-slot-leaks", Shows.AFTER_FAULTS, needs=SMALL_POOL),
     Bug("dead-connection-stays-in-pool", Shows.AFTER_FAULTS, RESTARTS, needs=POOL | {"RETRIES": ("0",)}),
     Bug("late-reply-stays-in-pool", Shows.AFTER_FAULTS, STALLS, needs=SMALL_POOL | {"STORE_TIMEOUT": ("1",)}),
-    Bug("address-resolved-once", Shows.AFTER_FAULTS, ("new-address-db",)),
+    Bug("address-resolved-once", Shows.AFTER_FAULTS, ("new-address-db",), needs=DIRECT),
     Bug("reconnect-forgets-select", Shows.AFTER_FAULTS, RESTARTS, "price_is_listed", POOL),
     Bug("cool-down-in-wrong-unit", Shows.AFTER_FAULTS, needs=BREAKER),
     Bug("refusals-keep-breaker-open", Shows.AFTER_FAULTS, needs=BREAKER | WORKER),
@@ -52,9 +58,9 @@ BUGS = (
     Bug("worker-stops", Shows.AFTER_FAULTS, test="job_is_done", needs=WORKER),
     Bug("lease-is-not-renewed", Shows.AFTER_FAULTS, test="report_is_served", needs=WORKER),
     Bug("lock-never-expires", Shows.AFTER_FAULTS, ("kill-db", "kill-web"), "checkout_works", moment="charging a card"),
-    Bug("login-fails-open", Shows.AS_SUCCESS, test="stranger_is_refused"),
-    Bug("ban-list-fails-open", Shows.AS_SUCCESS, test="banned_user_is_refused"),
-    Bug("error-becomes-empty-item", Shows.AS_SUCCESS, test="unknown_item_is_missing"),
+    Bug("login-fails-open", Shows.AS_SUCCESS, test="stranger_is_refused", needs=ANSWERS_SOON),
+    Bug("ban-list-fails-open", Shows.AS_SUCCESS, test="banned_user_is_refused", needs=ANSWERS_SOON),
+    Bug("error-becomes-empty-item", Shows.AS_SUCCESS, test="unknown_item_is_missing", needs=ANSWERS_SOON),
     Bug("type-error-in-handler", Shows.AS_EXIT),
     Bug("name-error-in-handler", Shows.AS_EXIT),
     Bug("division-by-zero-in-handler", Shows.AS_EXIT),
