@@ -24,12 +24,14 @@ def count_visit() -> int:
 
 class Visits(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
+        # The probe of the port must not reach Redis, so that only the tests can find the bug.
         try:
-            body = f'{{"visits": {count_visit()}}}'.encode()
+            visits = count_visit() if self.path == "/visits" else 0
         except OSError as error:
             self.send_error(500, explain=str(error))
             return
 
+        body = f'{{"visits": {visits}}}'.encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
