@@ -95,7 +95,9 @@ pub fn is_compared(resource: &Resource, object: &Watched) -> bool {
         // Nobody replaces a pod without an owner.
         "pods" => !owners.is_empty() && !is_of(&SETS),
         // The lock of a "leader for life" goes with its pod, and the next leader may remove it.
-        "configmaps" if is_of(&["Pod"]) => !object.value["data"].is_null(),
+        "configmaps" if is_of(&["Pod"]) => {
+            ["data", "binaryData"].into_iter().any(|field| !object.value[field].is_null())
+        }
         "jobs" => !is_of(&["CronJob"]),
         plural => !RECORDS.split(' ').any(|record| record == plural),
     }

@@ -128,6 +128,29 @@ fn objects_with_random_names_are_counted() {
 }
 
 #[test]
+fn a_generated_name_may_differ_but_a_second_copy_must_not_stay() {
+    let [first, second] = ["op-6c5d7-r94fw", "op-88b4c-h824r"].map(|name| named("services", name));
+    let calm = [first.clone()];
+    let both = [first, second];
+
+    assert_eq!(diff([&calm, &calm, &both[1..]], &[]), None);
+    assert_eq!(diff([&calm, &calm, &both], &[]).unwrap(), "+ services/op-*#2");
+}
+
+#[test]
+fn the_lock_of_a_pod_may_be_missing_but_not_its_data() {
+    let lock = json!({"kind": "configmaps", "metadata": {"name": "a", "ownerReferences": [{"kind": "Pod"}]}});
+
+    for field in ["data", "binaryData"] {
+        let mut calm = [lock.clone()];
+        assert_eq!(diff([&calm, &calm, &[]], &[]), None);
+
+        calm[0][field] = json!({"peers": "YQ=="});
+        assert_eq!(diff([&calm, &calm, &[]], &[]).unwrap(), "- configmaps/a");
+    }
+}
+
+#[test]
 fn the_value_of_a_secret_is_compared_and_never_shown() {
     let [calm, run] = ["aHVudGVyMg==", "c3dvcmRmaXNo"].map(|value| {
         let annotations = json!({"kubectl.kubernetes.io/last-applied-configuration": value});

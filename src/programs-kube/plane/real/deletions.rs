@@ -1,5 +1,8 @@
 //! What a run has deleted or replaced. A new object of the same name hides that from a look at the final objects.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_lab::base::SimTime;
@@ -59,7 +62,13 @@ impl Deletions {
     }
 
     /// `random_names` has the pattern for each name that the API server has drawn.
-    pub(super) fn note(&mut self, resource: &Resource, object: &Watched, random_names: &BTreeMap<String, String>) {
+    pub(super) fn note(
+        &mut self,
+        resource: &Resource,
+        object: &Watched,
+        random_names: &BTreeMap<String, String>,
+        now: SimTime,
+    ) {
         let lasting = |namespace: &str, name: &str| {
             let namespace = if namespace.is_empty() { "default" } else { namespace };
             host_of(namespace, random_names.get(name).map_or(name, String::as_str))
@@ -79,7 +88,7 @@ impl Deletions {
             other if other != "pods" && !is_compared(resource, object) => return,
             _ => Deleted::Object { resource: resource.to_string(), name },
         };
-        let gone = || Gone { what: deleted, at: world_now(), was_broken: is_broken(resource, object) };
+        let gone = || Gone { what: deleted, at: now, was_broken: is_broken(resource, object) };
         self.deleted.entry(object.uid().into()).or_insert_with(gone);
     }
 

@@ -159,7 +159,7 @@ impl Observed {
     }
 
     fn note_deletion(&mut self, place: usize, object: &Watched) {
-        self.deletions.note(&self.followed[place].resource, object, &self.random_names);
+        self.deletions.note(&self.followed[place].resource, object, &self.random_names, world_now());
     }
 
     /// The name of a pod's host, with `*` for its random part.

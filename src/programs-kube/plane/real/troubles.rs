@@ -8,7 +8,6 @@ use std::time::Duration;
 use stormglass_kube::trouble::Troubles;
 use stormglass_lab::__private::ApiAnswer;
 use stormglass_lab::base::{SimTime, lock};
-use stormglass_lab::rt::backend::world_now;
 
 use crate::plane::InjectedErrors;
 
@@ -70,13 +69,13 @@ impl ApiTroubles {
         lock(&self.holds).iter().any(|hold| hold.client == client && !hold.is_over)
     }
 
-    pub(super) fn note_late_event(&self, client: IpAddr) {
-        lock(&self.late_events).insert(client, world_now());
+    pub(super) fn note_late_event(&self, client: IpAddr, now: SimTime) {
+        lock(&self.late_events).insert(client, now);
     }
 
     /// Whether a client's view is held, or still follows the events of that time.
-    pub(super) fn is_behind(&self, client: IpAddr) -> bool {
-        self.has_hold(client) || lock(&self.late_events).get(&client).is_some_and(|at| world_now() <= *at + CATCH_UP)
+    pub(super) fn is_behind(&self, client: IpAddr, now: SimTime) -> bool {
+        self.has_hold(client) || lock(&self.late_events).get(&client).is_some_and(|at| now <= *at + CATCH_UP)
     }
 
     pub(super) fn is_held(&self, client: IpAddr, resource: &str) -> bool {
@@ -109,5 +108,29 @@ impl ApiTroubles {
     /// How many requests of a client `api_fails` has hit so far.
     pub fn errors_of(&self, client: IpAddr) -> u64 {
         self.answers.hits_of(|whom, _| *whom == client)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_is_behind_for_two_seconds_after_its_last_held_event() {
+        let operator = IpAddr::from([10, 244, 1, 2]);
+        let neighbour = IpAddr::from([10, 244, 1, 3]);
+        let troubles = ApiTroubles::default();
+        let is_behind = |client, millis| troubles.is_behind(client, SimTime::from_millis(millis));
+
+        let hold = troubles.hold(operator, None, None);
+        assert!(is_behind(operator, 9_000));
+
+        (hold.end)();
+        assert!(!is_behind(operator, 10_000), "a hold that has delayed no event leaves the view current");
+
+        troubles.note_late_event(operator, SimTime::from_millis(10_000));
+        assert!(is_behind(operator, 12_000));
+        assert!(!is_behind(operator, 12_001));
+        assert!(!is_behind(neighbour, 11_000));
     }
 }

@@ -11,6 +11,7 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Frame, Incoming};
 use serde_json::{Value, json};
 use stormglass_lab::__private::ApiAnswer;
+use stormglass_lab::rt::backend::world_now;
 use stormglass_lab::rt::time::{sleep, timeout};
 
 use super::gateway::{Answer, Client, LOCK, for_json, passed_on, status_of};
@@ -125,7 +126,7 @@ impl Watch {
         }
         while data != PING && troubles.is_held(address, &self.resource) {
             sleep(POLL).await;
-            troubles.note_late_event(address);
+            troubles.note_late_event(address, world_now());
         }
 
         if expires {

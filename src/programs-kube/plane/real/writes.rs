@@ -137,7 +137,7 @@ impl Client {
 
             let troubles = &self.shared.troubles;
             match *write.method {
-                Method::POST if troubles.is_behind(self.address) => {
+                Method::POST if troubles.is_behind(self.address, world_now()) => {
                     observed.deletions.note_creation_in_hold(&object.uid)
                 }
                 Method::DELETE if troubles.has_hold(self.address) => {
