@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use stormglass_cache::observe::Role as Raft;
+use stormglass_cache::observe::{MasterFacts, Role as Raft};
 
 use crate::base::SimTime;
 use crate::oracle::Reason;
@@ -92,18 +92,13 @@ impl Runner<'_, Simulated<'_>> {
     }
 
     fn shows(&self, effect: Effect) -> bool {
-        let mut masters = self.cluster.members[self.cluster.of(Role::Master)].iter().map(|member| &member.observer);
+        let mut masters = self.cluster.members[self.cluster.of(Role::Master)].iter();
         match effect {
             Effect::Leads(master) => self.cluster.members[master].observer.look(|facts| facts.role == Raft::Leader),
             Effect::Removed(master) => self.cluster.voters.iter().all(|set| !set.contains(&master)),
             Effect::Checkpoint { cluster, index } => masters.any(|master| {
-                master.look(|facts| {
-                    // If the journals were lost, the masters may re-bootstrap while the command waits.
-                    // The log indexes of the new cluster do not continue those of the old one.
-                    let leads_new_cluster =
-                        facts.role == Raft::Leader && facts.cluster.is_some_and(|own| own != cluster);
-                    facts.snapshot.is_some_and(|at| at.index >= index || leads_new_cluster)
-                })
+                let is_running = master.running();
+                master.observer.look(|facts| shows_checkpoint(facts, is_running, cluster, index))
             }),
         }
     }
@@ -149,5 +144,55 @@ impl Runner<'_, Simulated<'_>> {
                 self.system.auditor.evidence.claims.push(wrong);
             }
         }
+    }
+}
+
+/// Whether a master shows the effect of a `journal checkpoint` that began when `cluster` had committed `index`.
+fn shows_checkpoint(facts: &MasterFacts, is_running: bool, cluster: u64, index: u64) -> bool {
+    let Some(snapshot) = facts.snapshot else { return false };
+
+    // If the journals were lost, the masters may re-bootstrap while the command waits. The log indexes of the new
+    // cluster do not continue those of the old one. A stopped master may still have the facts of an earlier cluster.
+    if facts.cluster.is_some_and(|own| own != cluster) {
+        return is_running && facts.role == Raft::Leader;
+    }
+    snapshot.index >= index
+}
+
+#[cfg(test)]
+mod tests {
+    use stormglass_cache::observe::EntryId;
+
+    use super::*;
+
+    /// The cluster that was there when the command began, and the index that it had committed.
+    const ASKED: u64 = 7;
+    const COMMITTED: u64 = 100;
+    const OTHER: u64 = 8;
+
+    fn master(cluster: u64, role: Raft, snapshot_index: Option<u64>) -> MasterFacts {
+        let snapshot = snapshot_index.map(|index| EntryId { term: 1, index });
+        MasterFacts { cluster: Some(cluster), role, snapshot, ..MasterFacts::default() }
+    }
+
+    #[test]
+    fn only_the_leader_of_a_new_cluster_proves_a_checkpoint_with_a_lower_index() {
+        let proves = |facts: MasterFacts| shows_checkpoint(&facts, true, ASKED, COMMITTED);
+
+        assert!(proves(master(ASKED, Raft::Leader, Some(COMMITTED))));
+        assert!(!proves(master(ASKED, Raft::Leader, Some(COMMITTED - 1))));
+
+        assert!(proves(master(OTHER, Raft::Leader, Some(5))));
+        assert!(!proves(master(OTHER, Raft::Leader, None)));
+        assert!(!proves(master(OTHER, Raft::Follower, Some(5))));
+    }
+
+    #[test]
+    fn a_snapshot_that_an_earlier_cluster_has_left_proves_no_checkpoint() {
+        let stopped_leader = master(OTHER, Raft::Leader, Some(500));
+        assert!(!shows_checkpoint(&stopped_leader, false, ASKED, COMMITTED));
+
+        let running_follower = master(OTHER, Raft::Follower, Some(500));
+        assert!(!shows_checkpoint(&running_follower, true, ASKED, COMMITTED));
     }
 }
