@@ -153,6 +153,16 @@ fn rest(cpu: &Cpu) -> u32 {
     unsafe { checksum(checksum(0, statics as usize..statics as usize + len), cpu.heap.range()) }
 }
 
+/// Whether a tick beyond the limit ends the thread. It has come at `address`, and outside of any handler or probe if
+/// `is_free`.
+///
+/// The report names the loop by a backtrace, which cannot begin in a switch of stacks or in the return from a handler.
+/// So the watchdog waits up to one second for a tick at another place.
+fn is_time_to_fail(ticks_beyond_limit: u32, is_free: bool, address: usize) -> bool {
+    let has_backtrace = is_free && !thread::is_in_switch(address) && !trap::is_signal_return(address);
+    has_backtrace || ticks_beyond_limit > TICKS_PER_SECOND
+}
+
 pub(super) unsafe extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, context: *mut ucontext_t) {
     let Some(cpu) = guest() else { return };
     // SAFETY: the kernel gives the interrupted context, and restores it when this returns.
@@ -170,11 +180,8 @@ pub(super) unsafe extern "C" fn on_tick(_: c_int, _: *mut siginfo_t, context: *m
     }
     dog.ticks.update(|ticks| ticks + 1);
     if dog.ticks.get() > dog.limit.get() {
-        // The report names the loop by a backtrace, which cannot begin in a switch of stacks or in the return from a
-        // handler. So the watchdog waits up to one second for a tick at another place.
         let address = context.gregs[REG_RIP as usize] as usize;
-        let has_backtrace = free && !thread::is_in_switch(address) && !trap::is_signal_return(address);
-        if has_backtrace || dog.ticks.get() - dog.limit.get() > TICKS_PER_SECOND {
+        if is_time_to_fail(dog.ticks.get() - dog.limit.get(), free, address) {
             cpu.fail(Fatal::Spin(dog.latest_loop.get()));
         }
         return;
@@ -315,4 +322,28 @@ unsafe extern "C" fn on_stop(_: c_int, _: *mut siginfo_t, context: *mut ucontext
     cpu.turn.set(Turn { spins: 0, hints: 0, ..turn });
     // SAFETY: as above.
     unsafe { (*context).uc_mcontext.gregs[REG_EFL as usize] |= STEP };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An address outside of the simulator's own code.
+    const IN_GUEST: usize = 0x1000;
+
+    #[test]
+    fn the_first_tick_with_a_backtrace_ends_a_thread_beyond_its_limit() {
+        assert!(is_time_to_fail(1, true, IN_GUEST));
+    }
+
+    #[test]
+    fn ticks_without_a_backtrace_spare_a_thread_for_only_one_second() {
+        let in_switch = thread::switch as *const () as usize;
+
+        for (is_free, address) in [(true, in_switch), (false, IN_GUEST)] {
+            assert!(!is_time_to_fail(1, is_free, address));
+            assert!(!is_time_to_fail(TICKS_PER_SECOND, is_free, address));
+            assert!(is_time_to_fail(TICKS_PER_SECOND + 1, is_free, address));
+        }
+    }
 }

@@ -244,3 +244,22 @@ impl Drop for Thread {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bound_of_the_switch_covers_its_last_instruction() {
+        /// The code of `pop rbx; pop rbp; ret`.
+        const ENDING: [u8; 3] = [0x5b, 0x5d, 0xc3];
+
+        let start = switch as *const () as usize;
+        // SAFETY: the code of a function is readable, and the search stops at its ending.
+        let is_ending = |address: &usize| unsafe { (*address as *const [u8; 3]).read() } == ENDING;
+        let ending = (start..start + 256).find(is_ending).unwrap();
+
+        assert!(is_in_switch(ending + ENDING.len() - 1));
+        assert!(!is_in_switch(start - 1));
+    }
+}
