@@ -42,8 +42,10 @@ impl Period {
 /// One thing that a contact has been through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Call {
-    /// The peer has sent something, or the program has listened for that.
+    /// The peer has sent something.
     Heard(Duration),
+    /// The program has still listened for that, as one does that expects heartbeats.
+    Listened(Duration),
     /// It has ended with an error or without an answer. The cause lies within this period.
     Failed(Period),
     /// The program has waited long for an answer.
@@ -57,6 +59,7 @@ pub struct Contact {
     pub opened_at: Duration,
     /// Since when a request has had no answer. The handshake is a request too.
     asked_at: Cell<Option<Duration>>,
+    has_connected: Cell<bool>,
     answered_at: Cell<Option<Duration>>,
     /// Whether the program has looked for more bytes since the last answer.
     is_listening: Cell<bool>,
@@ -68,6 +71,7 @@ pub struct Contact {
 
 impl Contact {
     pub(crate) fn note_request(&self, now: Duration) {
+        self.note_handshake(now);
         self.asked_at.update(|earlier| earlier.or(Some(now)));
     }
 
@@ -77,6 +81,7 @@ impl Contact {
 
     pub(crate) fn note_handshake(&self, now: Duration) {
         if self.is_in_handshake() {
+            self.has_connected.set(true);
             self.end_wait(now);
         }
     }
@@ -106,7 +111,7 @@ impl Contact {
     }
 
     pub(crate) fn is_in_handshake(&self) -> bool {
-        self.asked_at.get() == Some(self.opened_at) && self.answered_at.get().is_none()
+        !self.has_connected.get() && !self.has_had_answer() && self.failures.get().is_none()
     }
 
     fn end_wait(&self, now: Duration) {
@@ -117,6 +122,11 @@ impl Contact {
 
     pub fn is_open(&self) -> bool {
         self.closed_at.get().is_none()
+    }
+
+    /// Whether it is a lookup or a handshake that has failed.
+    pub fn has_missed_peer(&self) -> bool {
+        !self.has_connected.get() && !self.has_had_answer() && self.first_failure().is_some()
     }
 
     pub fn has_had_answer(&self) -> bool {
@@ -136,7 +146,7 @@ impl Contact {
         calls.extend(self.long_wait.get().map(Call::Slow));
 
         if self.is_listening.get() {
-            calls.push(Call::Heard(end));
+            calls.push(Call::Listened(end));
         }
         if let Some(failures) = self.failures.get() {
             // A pool finds a broken connection only when it next uses it.
@@ -163,6 +173,7 @@ impl Kernel {
             peer,
             opened_at: now,
             asked_at: Cell::new(Some(now)),
+            has_connected: Cell::new(false),
             answered_at: Cell::new(None),
             is_listening: Cell::new(false),
             long_wait: Cell::new(None),

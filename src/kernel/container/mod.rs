@@ -95,6 +95,9 @@ pub trait Gateway {
     /// Where a connection to this port of `localhost` leads. None if it stays in the container.
     fn forward(&self, port: u16) -> Option<SocketAddr>;
 
+    /// It is asked before each connection to another host. If it returns false, that connection is refused.
+    fn lets_connect(&self) -> bool;
+
     /// It is asked before each `send` to another host. If it returns false, that call fails as after a reset.
     fn lets_send(&self, connection: SocketKey, bytes: &[u8]) -> bool;
 

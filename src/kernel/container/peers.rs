@@ -161,7 +161,7 @@ impl Outages {
         for contact in kernel.contacts_of(program.host).iter().filter(|contact| contact.process == program.process) {
             for call in contact.calls(now) {
                 let is_soon = match call {
-                    Call::Heard(time) => now <= time + EXITS_AFTER_ANSWER,
+                    Call::Heard(time) | Call::Listened(time) => now <= time + EXITS_AFTER_ANSWER,
                     Call::Failed(period) | Call::Slow(period) => now <= period.until + EXITS_AFTER_FAILURE,
                 };
                 if is_soon && inquiry.has_met_fault(&host, &contact.peer, call, &mut BTreeSet::new()) {
@@ -196,8 +196,10 @@ impl Inquiry<'_> {
         let ids = caller.and_then(|caller| caller.ids).zip(peer.ids);
         let link = ids.and_then(|((_, own), (_, other))| links.get(&(own, other)));
 
+        // An event loop also listens on its idle connections, so silence explains an exit only while the fault lasts.
+        let aftermath = if matches!(call, Call::Listened(_)) { READ_EVERY } else { RECOVERS_WITHIN };
         let mut outages = [&peer.down].into_iter().chain(link.map(|link| &link.cuts.periods));
-        if outages.any(|outage| outage.meet(period_of(call), RECOVERS_WITHIN)) {
+        if outages.any(|outage| outage.meet(period_of(call), aftermath)) {
             return true;
         }
 
@@ -229,7 +231,7 @@ impl Inquiry<'_> {
 
 const fn period_of(call: Call) -> Period {
     match call {
-        Call::Heard(time) => Period::instant(time),
+        Call::Heard(time) | Call::Listened(time) => Period::instant(time),
         Call::Failed(period) | Call::Slow(period) => period,
     }
 }

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import select
 import socket
 import sys
 import threading
@@ -84,6 +85,14 @@ def give_up_with_database() -> None:
     raise PoolIsClosed("all members are away")
 
 
+def exit_beside_idle_connection() -> None:
+    """It only listens on its connection, as an event loop does, and ends for a reason of its own."""
+    select.select([first_connection], [], [], 12)
+    if not os.path.exists("/tmp/once"):
+        os.mkdir("/tmp/once")
+        os._exit(1)
+
+
 def exit_with_database() -> None:
     first_connection.settimeout(None)
     try:
@@ -134,6 +143,8 @@ if "migrates" in BUGS:
     time.sleep(70)
 if "leaks" in BUGS:
     threading.Thread(target=leak_after_outage, daemon=True).start()
+if "expires" in BUGS:
+    threading.Thread(target=exit_beside_idle_connection, daemon=True).start()
 if "exits" in BUGS:
     threading.Thread(target=exit_with_database, daemon=True).start()
 server = HTTPServer(("0.0.0.0", 80), Shop)

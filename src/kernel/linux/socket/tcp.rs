@@ -286,7 +286,9 @@ impl Protocol for Tcp {
             self.contact.replace(Some(self.kernel.open_contact(self.owner, Peer::Address(ip))));
         }
 
-        let key = self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?));
+        let is_let_out = require(self.gateway.get().is_none_or(|gateway| gateway.lets_connect()), libc::ECONNREFUSED);
+        let key = is_let_out
+            .and_then(|()| self.kernel.net(|net, cx| Ok(net.connect_from(cx, self.owner, self.key(), to)?)));
         let key = self.note_if_failed(key)?;
         self.state.set(State::Stream(key));
         self.readiness(key);
