@@ -143,7 +143,7 @@ fn a_success_in_place_of_a_refusal_fails_unless_an_error_of_its_test_explains_it
 
     // The database is down only for the deletion in the first pass.
     let keys = [&tests("forget_user junit"), "steps: [wait: 1200ms, kill: {target: db, restart_after: 1400ms}]"];
-    assert_has(&shop("", &keys).exits(0, "run s.yaml"), &["1 wrong answer explained by a control"]);
+    assert_has(&shop("", &keys).exits(0, "run s.yaml"), &["1 doubtful answer explained by a control"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
@@ -171,6 +171,22 @@ fn any_error_may_end_a_service_that_has_lost_its_peer_but_no_programming_error()
             assert_has(&place.with("compose.yaml", &compose).exits(code, "run s.yaml"), &[words]);
         }
     }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn an_idle_connection_explains_an_exit_only_while_the_fault_lasts() {
+    for (lasting, code) in [("14s", 0), ("2s", 15)] {
+        let steps = format!("steps: [freeze: {{target: db, for: {lasting}}}]");
+        let place = shop("expires", &["tests: {image: redis, command: [redis-cli, -h, db, ping]}", &steps]);
+        let scenario = place.read("s.yaml").replace("for: 5s", "for: 15s");
+        place.with("s.yaml", &scenario).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_stored_plan_with_always_right_replays() {
+    let told = checkout("guesses").with("s.yaml", include_str!("plan-11.yaml")).exits(10, "run s.yaml");
+    assert_has(&told, &["the test `read_count` gets a wrong answer"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

@@ -6,7 +6,7 @@ use stormglass_kernel::runtime::matches;
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding};
 
 use super::baseline::{OtherAnswer, TestFailure, WHOLE_COMMAND};
-use super::control::WrongAnswer;
+use super::control::{Subject, WrongAnswer};
 use super::standing::Pass;
 use super::words::plain_words_of;
 use super::{LINES_OF_OUTPUT, Tests, first_line, subject_of};
@@ -36,36 +36,39 @@ impl Tests {
         self.reporter.note_covered(|covered| covered.add_passes_at_faults(met.len() as u64));
     }
 
-    /// The wrong answers that fail a run unless its control has them too, each with its description.
+    /// The wrong answers that fail a run unless its control explains them, each with its description.
     pub(super) fn wrong_answers_in(&self, passes: &[Pass]) -> BTreeMap<WrongAnswer, String> {
         let baseline = self.baseline.borrow();
         let is_chosen = |failure: &&TestFailure| self.always_right.iter().any(|own| matches(own, &failure.test));
         let mut wrong = BTreeMap::new();
 
         for (place, pass) in passes.iter().enumerate().filter(|(_, pass)| !pass.failures.is_empty()) {
-            for other in baseline.other_answers_in(&pass.results).iter().filter(|other| other.opens_door()) {
-                wrong.insert((place, other.title.clone()), describe(other));
+            let admissions = baseline.admissions_in(&pass.results);
+            for other in baseline.doubtful_successes_in(&pass.results) {
+                let subject = Subject::Requests(other.title.clone(), admissions[&other.title]);
+                wrong.insert(WrongAnswer { pass: place, subject }, describe(&other));
             }
             for failure in pass.failures.iter().filter(|failure| failure.has_run).filter(is_chosen) {
-                wrong.insert((place, failure.test.clone()), first_line(&failure.why));
+                let subject = Subject::Test(failure.test.clone());
+                wrong.insert(WrongAnswer { pass: place, subject }, first_line(&failure.why));
             }
         }
         wrong
     }
 
-    pub(super) fn failure_of_wrong_answer(pass: &Pass, subject: &str, description: &str) -> Failure {
-        let of_subject = pass.failures.iter().find(|failure| failure.test == subject);
-        let test = match (of_subject, &pass.failures[..]) {
-            (Some(failure), _) | (None, [failure]) => subject_of(failure),
-            _ => "a test".into(),
+    pub(super) fn failure_of_wrong_answer(pass: &Pass, subject: &Subject, description: &str) -> Failure {
+        let (name, failure) = match subject {
+            Subject::Test(test) => (test, pass.failures.iter().find(|failure| failure.test == *test)),
+            Subject::Requests(title, _) => (title, pass.failures.first().filter(|_| pass.failures.len() == 1)),
         };
+        let test = failure.map_or_else(|| "a test".into(), subject_of);
 
         let text = format!(
             "{test} gets a wrong answer at {:.3}: {description}\n  no error of its requests explains that{}",
             pass.results.began.as_secs_f64(),
             pass.results.excerpt(LINES_OF_OUTPUT)
         );
-        let subject = if subject == WHOLE_COMMAND { "a test".into() } else { brief(subject) };
+        let subject = if name == WHOLE_COMMAND { "a test".into() } else { brief(name) };
         Failure::new(
             FailureKind::Violation,
             Evidence::Finding(Finding::new("gets a wrong answer", text).about(&subject)),
@@ -78,10 +81,7 @@ impl Tests {
         let mut lines = BTreeSet::new();
 
         for Pass { results, failures, .. } in passes.iter().filter(|pass| !pass.failures.is_empty()) {
-            // After a write that has failed, nobody knows which answer is right.
-            let first_doubt = results.calls.iter().position(|call| call.has_met_error() && !call.only_reads());
-            let mut others = baseline.other_answers_in(results);
-            others.retain(|other| first_doubt.is_none_or(|doubt| other.place < doubt));
+            let others = baseline.other_answers_in(results);
             lines.extend(others.iter().map(describe));
 
             if others.is_empty() && !results.has_met_error() {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use stormglass_kernel::Exit;
 
 use super::calls::{Answer, Call};
@@ -12,6 +13,8 @@ use super::words::{Vocabulary, plain_words_of};
 
 /// The name of a test if the command names none.
 pub const WHOLE_COMMAND: &str = "";
+/// A test that sleeps so long before it repeats a request is waiting for something.
+const SHORTEST_POLL: Duration = Duration::from_millis(40);
 
 /// Why a test has not passed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,19 +28,33 @@ pub struct TestFailure {
     pub has_run: bool,
 }
 
-/// An answer that is no error, and has another status than the same request gets without faults.
+/// An answer that is no error, and has another status than its request gets without faults.
 pub struct OtherAnswer {
-    /// The place of its call in the pass.
-    pub place: usize,
     pub title: String,
     pub status: u16,
     pub usual_status: u16,
 }
 
-impl OtherAnswer {
-    /// A success in place of a refusal lets somebody in, or shows what should not exist.
-    pub const fn opens_door(&self) -> bool {
-        matches!((self.status, self.usual_status), (200..300, 401 | 403 | 404))
+/// How many of the requests with one title have succeeded, and how many were refused.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Admissions {
+    pub successes: usize,
+    pub refusals: usize,
+}
+
+const fn is_success(status: Option<u16>) -> bool {
+    matches!(status, Some(200..300))
+}
+
+/// A success in place of these lets somebody in, or shows what should not exist.
+const fn is_refusal(status: Option<u16>) -> bool {
+    matches!(status, Some(401 | 403 | 404))
+}
+
+impl Admissions {
+    fn of(statuses: &[Option<u16>]) -> Self {
+        let count = |is_counted: fn(Option<u16>) -> bool| statuses.iter().filter(|own| is_counted(**own)).count();
+        Self { successes: count(is_success), refusals: count(is_refusal) }
     }
 }
 
@@ -58,9 +75,11 @@ pub struct Baseline {
     /// The words of the command's output, and those that the services have logged.
     usual_words: BTreeSet<String>,
     pub words_of_requests: Rc<Vocabulary>,
-    /// By request: its status each time, if that was the same in both passes.
-    usual_statuses: BTreeMap<String, Vec<Option<u16>>>,
+    /// For each of the two passes, by the title of a request: its status each time.
+    usual_statuses: [BTreeMap<String, Vec<Option<u16>>>; 2],
     usual_answers: BTreeSet<(String, Option<Answer>)>,
+    /// The titles of the requests that a test repeats until they succeed. On a slow link, the first one does.
+    awaited: BTreeSet<String>,
     /// For each call of a pass: how long after the start of the command it began.
     pub delays_of_calls: Vec<Duration>,
 }
@@ -69,7 +88,7 @@ impl Baseline {
     pub fn of(first: &Results, second: &Results) -> Self {
         let passes = [first, second];
         let [names, later_names] = passes.map(|pass| BTreeSet::from_iter(pass.cases.iter().map(|case| &*case.name)));
-        let [requests, later_requests] = passes.map(|pass| pass.calls.iter().map(|call| &*call.request));
+        let [requests, later_requests] = passes.map(|pass| pass.calls.iter().filter_map(Call::http_request));
 
         let mut baseline = Self {
             lasting_names: names.intersection(&later_names).map(ToString::to_string).collect(),
@@ -86,10 +105,7 @@ impl Baseline {
             baseline.usual.insert(test.clone(), usual);
         }
 
-        let [mut statuses, later_statuses] = passes.map(|pass| baseline.statuses_of(pass));
-        statuses.retain(|request, own| later_statuses.get(request) == Some(own));
-        baseline.usual_statuses = statuses;
-
+        baseline.usual_statuses = passes.map(|pass| baseline.statuses_of(pass));
         for pass in passes {
             baseline.usual_exits.extend(pass.exit);
             baseline.usual_words.extend(plain_words_of(&pass.output).map(String::from));
@@ -97,12 +113,18 @@ impl Baseline {
             for call in &pass.calls {
                 baseline.usual_answers.insert((call.title(&baseline.words_of_requests), call.answer));
             }
+            for [call, next] in pass.calls.array_windows() {
+                let has_slept = call.ended.is_some_and(|ended| next.began >= ended + SHORTEST_POLL);
+                if has_slept && call.request == next.request && is_refusal(call.status()) && is_success(next.status()) {
+                    baseline.awaited.insert(call.title(&baseline.words_of_requests));
+                }
+            }
         }
         baseline
     }
 
     fn test_of(&self, name: &str) -> String {
-        if self.lasting_names.contains(name) { name.into() } else { self.words_of_names.loose_pattern_of(name) }
+        if self.lasting_names.contains(name) { name.into() } else { self.words_of_names.pattern_of(name) }
     }
 
     fn tallies_of(&self, results: &Results) -> BTreeMap<String, Tally> {
@@ -118,7 +140,7 @@ impl Baseline {
     fn statuses_of(&self, results: &Results) -> BTreeMap<String, Vec<Option<u16>>> {
         let mut statuses: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for call in &results.calls {
-            statuses.entry(self.words_of_requests.pattern_of(&call.request)).or_default().push(call.status());
+            statuses.entry(call.title(&self.words_of_requests)).or_default().push(call.status());
         }
         statuses
     }
@@ -183,31 +205,68 @@ impl Baseline {
         !is_usual && (call.has_met_error() || call.status().is_none())
     }
 
-    pub fn other_answers_in(&self, results: &Results) -> Vec<OtherAnswer> {
-        let statuses = self.statuses_of(results);
+    pub fn admissions_in(&self, results: &Results) -> BTreeMap<String, Admissions> {
+        self.statuses_of(results).into_iter().map(|(title, statuses)| (title, Admissions::of(&statuses))).collect()
+    }
+
+    /// Each call with its title, and with the status that it has without faults, if that is certain. After an error a
+    /// test leaves requests out, so the next one with that title may be that of another test.
+    fn beside_usual<'r>(&self, results: &'r Results) -> Vec<(&'r Call, String, Option<u16>)> {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        let mut others = Vec::new();
+        let mut is_in_step = !results.has_failed_lookup;
+        let mut all = Vec::new();
 
-        for (place, call) in results.calls.iter().enumerate() {
-            let request = self.words_of_requests.pattern_of(&call.request);
-            let Some(usual) = self.usual_statuses.get(&request) else { continue };
+        for call in &results.calls {
+            let title = call.title(&self.words_of_requests);
+            let [first, second] =
+                self.usual_statuses.each_ref().map(|own| own.get(&title).map_or(&[][..], Vec::as_slice));
+            let earlier = counts.entry(title.clone()).or_default();
 
-            // A test that repeats a request waits for a change, so it fails only by a timeout.
-            if statuses[&request].len() > usual.len() {
-                continue;
-            }
+            let is_uniform = first.iter().chain(second).all(|status| Some(status) == first.first());
+            let place = if is_uniform { Some(0) } else { (is_in_step && first == second).then_some(*earlier) };
+            all.push((call, title, place.and_then(|place| *first.get(place)?)));
 
-            let earlier = counts.entry(request).or_default();
-            let usual_status = usual[*earlier];
             *earlier += 1;
-            if let Some((status, usual_status)) = call.status().zip(usual_status)
-                && status != usual_status
-                && !call.has_met_error()
-            {
-                others.push(OtherAnswer { place, title: call.title(&self.words_of_requests), status, usual_status });
+            is_in_step &= !call.has_met_error();
+        }
+        all
+    }
+
+    /// After a write that has failed, nobody knows which answer is right.
+    pub fn other_answers_in(&self, results: &Results) -> Vec<OtherAnswer> {
+        let mut others = Vec::new();
+        for (call, title, usual_status) in self.beside_usual(results) {
+            match call.status().zip(usual_status) {
+                _ if call.has_met_error() && !call.only_reads() => break,
+                _ if self.awaited.contains(&title) => {}
+                Some((status, usual_status)) if status != usual_status && !call.has_met_error() => {
+                    others.push(OtherAnswer { title, status, usual_status });
+                }
+                _ => {}
             }
         }
         others
+    }
+
+    /// The successes that may stand in place of a refusal. Only a control can tell.
+    pub fn doubtful_successes_in(&self, results: &Results) -> Vec<OtherAnswer> {
+        let statuses = self.statuses_of(results);
+        let mut doubtful = Vec::new();
+
+        for (call, title, usual_status) in self.beside_usual(results) {
+            let Some(status) = call.status().filter(|_| is_success(call.status())) else { continue };
+            let usual = self.usual_statuses.each_ref().map(|own| own.get(&title).map_or(&[][..], Vec::as_slice));
+            let own = &statuses[&title];
+
+            let lacks_refusal = usual.iter().all(|usual| Admissions::of(own).refusals < Admissions::of(usual).refusals);
+            // A test that repeats a request waits for a change, so it fails only by a timeout.
+            let has_polled = usual.iter().all(|usual| own.len() > usual.len()) || self.awaited.contains(&title);
+            if lacks_refusal && !has_polled && (usual_status.is_none() || is_refusal(usual_status)) {
+                let refusal = usual[0].iter().copied().find(|status| is_refusal(*status)).flatten();
+                doubtful.extend(refusal.map(|usual_status| OtherAnswer { title, status, usual_status }));
+            }
+        }
+        doubtful
     }
 
     /// All that is new in a failed pass, word by word: in its failures, its answers, and the logs of the services.
@@ -285,14 +344,28 @@ mod tests {
     }
 
     #[test]
-    fn only_a_success_in_place_of_a_refusal_opens_a_door() {
+    fn a_success_is_doubtful_if_it_may_stand_in_place_of_a_refusal() {
         let usual = calling(&[("/admin", 403), ("/job", 200), ("/job", 404)]);
         let baseline = Baseline::of(&usual, &usual);
-        let opens = |calls| baseline.other_answers_in(&calling(calls)).iter().any(OtherAnswer::opens_door);
+        let opens = |calls| !baseline.doubtful_successes_in(&calling(calls)).is_empty();
 
         assert!(opens(&[("/admin", 200)]));
         assert!(opens(&[("/job", 200), ("/job", 200)]));
+        assert!(opens(&[("/admin", 503), ("/job", 200)]), "the first request of that title may be missing");
+        assert!(!opens(&[("/admin", 403), ("/job", 200), ("/job", 503)]));
         assert!(!opens(&[("/admin", 503), ("/job", 404)]));
         assert!(!opens(&[("/job", 200), ("/job", 200), ("/job", 200)]), "the test polls");
+    }
+
+    #[test]
+    fn a_refusal_is_no_answer_yet_if_its_test_sleeps_and_asks_again() {
+        for (pause, is_doubtful) in [(Duration::from_millis(100), false), (Duration::from_millis(1), true)] {
+            let mut usual = calling(&[("/export", 404), ("/export", 200)]);
+            usual.calls[0].ended = Some(Duration::ZERO);
+            usual.calls[1].began = pause;
+
+            let doubtful = Baseline::of(&usual, &usual).doubtful_successes_in(&calling(&[("/export", 200)]));
+            assert_eq!(!doubtful.is_empty(), is_doubtful);
+        }
     }
 }

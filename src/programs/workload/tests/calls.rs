@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use stormglass_lab::__private::masked;
+
 use super::words::Vocabulary;
 
-/// So many bytes of a request tell it from the others.
-const LONGEST_REQUEST: usize = 2048;
+/// So many bytes of a request line tell it from the others.
+const LONGEST_REQUEST: usize = 500;
 /// Where the status stands in `HTTP/1.1 200 OK`.
 const STATUS: std::ops::Range<usize> = 9..12;
 
@@ -34,40 +36,52 @@ impl Answer {
     }
 }
 
-/// What a test has sent on one connection up to an answer.
+/// What a test has sent on one connection up to an answer, or a connection that it could not open.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// The start of a request of HTTP. Of another protocol, only the length of its first bytes is kept.
-    pub request: String,
-    is_http: bool,
+    pub request: Request,
     pub began: Duration,
     pub ended: Option<Duration>,
     pub answer: Option<Answer>,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Request {
+    /// Its method and its path, with the secrets masked.
+    Http(String),
+    /// So many first bytes of another protocol.
+    Opaque(usize),
+    NeverSent,
+}
+
 impl Call {
     pub fn begin(bytes: &[u8], now: Duration) -> Self {
-        let line = bytes.split(|byte| *byte == b'\r').next().unwrap_or_default();
-        let is_http = line.ends_with(b" HTTP/1.1") || line.ends_with(b" HTTP/1.0");
-        let request = if is_http { String::new() } else { format!("{} bytes", bytes.len()) };
-
-        let mut call = Self { request, is_http, began: now, ended: None, answer: None };
-        call.add(bytes);
-        call
+        let line = String::from_utf8_lossy(bytes.split(|byte| *byte == b'\r').next().unwrap_or_default());
+        let request = match line.strip_suffix(" HTTP/1.1").or_else(|| line.strip_suffix(" HTTP/1.0")) {
+            Some(target) => {
+                let target = masked(target);
+                let without_query = target.split('?').next().unwrap_or_default();
+                Request::Http(without_query[..without_query.floor_char_boundary(LONGEST_REQUEST)].into())
+            }
+            None => Request::Opaque(bytes.len()),
+        };
+        Self { request, began: now, ended: None, answer: None }
     }
 
-    pub fn add(&mut self, bytes: &[u8]) {
-        let room = LONGEST_REQUEST.saturating_sub(self.request.len());
-        if self.is_http {
-            self.request += &String::from_utf8_lossy(&bytes[..bytes.len().min(room)]);
-        }
+    pub const fn never_sent(began: Duration) -> Self {
+        Self { request: Request::NeverSent, began, ended: None, answer: None }
     }
 
-    /// What it is known by from its first bytes on, such as `GET /users/*`.
+    pub fn http_request(&self) -> Option<&str> {
+        if let Request::Http(line) = &self.request { Some(line) } else { None }
+    }
+
+    /// What it is known by in every pass, such as `GET /users/*`.
     pub fn title(&self, vocabulary: &Vocabulary) -> String {
-        match self.request.split_once(" HTTP/1.") {
-            Some((line, _)) => vocabulary.loose_pattern_of(line),
-            None => self.request.clone(),
+        match &self.request {
+            Request::Http(line) => vocabulary.pattern_of(line),
+            Request::Opaque(len) => format!("{len} bytes"),
+            Request::NeverSent => "a connection".into(),
         }
     }
 
@@ -81,6 +95,6 @@ impl Call {
     }
 
     pub fn only_reads(&self) -> bool {
-        self.request.starts_with("GET ") || self.request.starts_with("HEAD ")
+        self.http_request().is_some_and(|line| line.starts_with("GET ") || line.starts_with("HEAD "))
     }
 }

@@ -6,12 +6,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_kernel::Exit;
+use stormglass_kernel::container::Peer;
 use stormglass_kernel::ending::{ChildCrashes, plain};
 use stormglass_kernel::inspect::Inspector;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::{Client, mistake};
 
+use super::calls::Call;
 use super::control::Interruptions;
 use super::gateway::TestGateway;
 use super::results::{Case, Results, cases_in};
@@ -108,16 +110,26 @@ impl Command {
         // That also ends what it has left in the background.
         sim.lab().world.kill(running.client.process());
 
-        let contacts = kernel(sim).contacts_of(sim.machine(&self.place.host).0);
-        let mut own_contacts = contacts.iter().filter(|contact| contact.process == running.client.process());
+        let mut calls = self.gateway.end_pass();
+        let mut has_failed_lookup = false;
+        for contact in kernel(sim).contacts_of(sim.machine(&self.place.host).0) {
+            match &contact.peer {
+                _ if contact.process != running.client.process() || !contact.has_missed_peer() => {}
+                Peer::Address(address) if address.is_loopback() => {}
+                Peer::Address(_) => calls.push(Call::never_sent(contact.opened_at)),
+                Peer::Name(_) => has_failed_lookup = true,
+            }
+        }
+        calls.sort_by_key(|call| call.began);
+
         Some(Results {
             began: running.began,
             ended: sim.now(),
             exit,
             output: Vec::from_iter(running.capture.both.text().lines().map(plain)).join("\n"),
             cases: self.take_reports(sim),
-            calls: self.gateway.end_pass(),
-            has_missed_peer: own_contacts.any(|contact| !contact.has_had_answer() && contact.first_failure().is_some()),
+            calls,
+            has_failed_lookup,
             logged: self.logged.take().unwrap_or_default(),
         })
     }

@@ -3,14 +3,14 @@
 //! A fault can interrupt a test before it cleans up, and a suite can run into a limit by itself. So in the control, each
 //! request fails that has failed under the faults. What goes wrong there in the same way is no proof of a bug.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::baseline::Baseline;
-use super::calls::Call;
+use super::baseline::{Admissions, Baseline};
+use super::calls::{Call, Request};
 use super::standing::Pass;
 use super::words::Vocabulary;
 
@@ -24,25 +24,46 @@ pub enum Fate {
     Unanswered,
     /// The service carries it out, and the test gets this status.
     Fails(u16),
+    /// Its connection is refused. Nobody knows which request it was.
+    NeverSent,
 }
 
 /// The fates of the requests of one pass.
 pub struct Interruptions {
     vocabulary: Rc<Vocabulary>,
-    /// Each after the title of its request.
+    /// Each after the title of its request. A fate is taken out once it has come.
     fates: Vec<(String, Fate)>,
+    /// The place of the fate that is next, if the requests come in the same order as under the faults.
+    next: usize,
     of_unlisted: Fate,
 }
 
 impl Interruptions {
     pub fn of_every_request() -> Self {
-        Self { vocabulary: Rc::default(), fates: Vec::new(), of_unlisted: Fate::Refused }
+        Self { vocabulary: Rc::default(), fates: Vec::new(), next: 0, of_unlisted: Fate::Refused }
     }
 
+    pub fn lets_connect(&mut self) -> bool {
+        let is_refused = self.fates.get(self.next).is_some_and(|(_, fate)| *fate == Fate::NeverSent);
+        if is_refused {
+            self.fates.remove(self.next);
+        }
+        !is_refused
+    }
+
+    /// A connection that is still open here may have been lost under the faults, so any request may be one never sent.
     pub fn fate_of(&mut self, call: &Call) -> Fate {
         let title = call.title(&self.vocabulary);
-        let place = self.fates.iter().position(|(own, _)| *own == title);
-        place.map_or(self.of_unlisted, |place| self.fates.remove(place).1)
+        let (skipped, coming) = self.fates.split_at(self.next);
+        let ahead = coming.iter().position(|(own, fate)| *own == title || *fate == Fate::NeverSent);
+        let place = ahead.map(|ahead| self.next + ahead).or_else(|| skipped.iter().position(|(own, _)| *own == title));
+        let Some(place) = place else { return self.of_unlisted };
+
+        self.next = place;
+        match self.fates.remove(place) {
+            (_, Fate::NeverSent) => Fate::Refused,
+            (_, fate) => fate,
+        }
     }
 }
 
@@ -61,6 +82,7 @@ impl Repetition {
     pub fn of(pass: &Pass, has_wrong_answer: bool, baseline: &Baseline, start_of_load: Duration) -> Self {
         let results = &pass.results;
         let fate_of = |call: &Call| match call.status() {
+            _ if call.request == Request::NeverSent => Fate::NeverSent,
             _ if !baseline.is_interrupted(call) => Fate::Served,
             Some(status) => Fate::Fails(status),
             None => Fate::Unanswered,
@@ -69,7 +91,7 @@ impl Repetition {
 
         // A test that stops at a wrong answer skips its clean-up too. But to refuse its further requests would make it
         // fail in the control, and so explain that answer.
-        let was_cut_off = results.has_missed_peer || results.exit.is_none();
+        let was_cut_off = results.has_failed_lookup || results.exit.is_none();
         let has_stopped = !pass.failures.is_empty() && !has_wrong_answer;
         let of_unlisted = if was_cut_off || has_stopped { Fate::Refused } else { Fate::Served };
         Self { start: results.began - start_of_load, fates: fates.collect(), of_unlisted }
@@ -77,7 +99,7 @@ impl Repetition {
 
     pub fn interruptions(&self, baseline: &Baseline) -> Interruptions {
         let vocabulary = baseline.words_of_requests.clone();
-        Interruptions { vocabulary, fates: self.fates.clone(), of_unlisted: self.of_unlisted }
+        Interruptions { vocabulary, fates: self.fates.clone(), next: 0, of_unlisted: self.of_unlisted }
     }
 }
 
@@ -104,7 +126,7 @@ impl Control {
         let mut differs = false;
 
         for (_, fate) in refusing.repetitions.iter_mut().flat_map(|pass| &mut pass.fates) {
-            if *fate != Fate::Served {
+            if matches!(fate, Fate::Unanswered | Fate::Fails(_)) {
                 *fate = Fate::Refused;
                 differs = true;
             }
@@ -144,21 +166,65 @@ impl Symptoms {
     }
 }
 
-/// A wrong answer that fails a run: the place of its pass, and its request or its test.
-pub type WrongAnswer = (usize, String);
+/// What may be a wrong answer that fails a run. Its control decides.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct WrongAnswer {
+    /// The place of its pass.
+    pub pass: usize,
+    pub subject: Subject,
+}
 
-/// What the passes of a run or of a control have shown.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Subject {
+    /// The requests with this title may have had a success in place of a refusal.
+    Requests(String, Admissions),
+    /// This test of `always_right` has failed.
+    Test(String),
+}
+
+/// What one pass of a control has shown.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ControlPass {
+    pub failed_tests: BTreeSet<String>,
+    /// By the title of the requests.
+    pub admissions: BTreeMap<String, Admissions>,
+}
+
+/// What a control has shown.
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
 pub struct Observed {
-    pub wrong_answers: BTreeSet<WrongAnswer>,
+    pub passes: Vec<ControlPass>,
     /// None if the suite has recovered.
     pub symptoms: Option<Symptoms>,
+}
+
+impl Observed {
+    fn explains(&self, wrong: &WrongAnswer) -> bool {
+        let Some(pass) = self.passes.get(wrong.pass) else { return false };
+
+        match &wrong.subject {
+            Subject::Test(test) => pass.failed_tests.contains(test),
+            // The counts do not depend on the order of the requests, which differs among tests that run at once.
+            Subject::Requests(title, own) => {
+                let here = pass.admissions.get(title).copied().unwrap_or_default();
+                own.successes <= here.successes || own.refusals >= here.refusals
+            }
+        }
+    }
+}
+
+/// What the faults are suspected of.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Charge {
+    /// The run has reported the first one.
+    WrongAnswers(BTreeSet<WrongAnswer>),
+    Late(Symptoms),
 }
 
 /// The failure of a run, with the control that decides about it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Suspicion {
-    pub observed: Observed,
+    pub charge: Charge,
     pub control: Control,
 }
 
@@ -172,15 +238,18 @@ pub struct Excuses {
 impl Suspicion {
     /// Adds what these controls excuse. Returns whether that covers the failure which the run has reported.
     pub fn excuse(&self, controls: &[Observed], excuses: &mut Excuses) -> bool {
-        if let Some(symptoms) = &self.observed.symptoms {
-            let of_controls = controls.iter().filter_map(|control| control.symptoms.as_ref());
-            excuses.is_late_without_faults = symptoms.are_shown_by(of_controls);
-            return excuses.is_late_without_faults;
+        match &self.charge {
+            Charge::Late(symptoms) => {
+                let of_controls = controls.iter().filter_map(|control| control.symptoms.as_ref());
+                excuses.is_late_without_faults = symptoms.are_shown_by(of_controls);
+                excuses.is_late_without_faults
+            }
+            Charge::WrongAnswers(all) => {
+                let is_explained = |wrong: &&WrongAnswer| controls.iter().any(|control| control.explains(wrong));
+                excuses.wrong_answers.extend(all.iter().filter(is_explained).cloned());
+                all.first().is_some_and(|first| excuses.wrong_answers.contains(first))
+            }
         }
-
-        let is_shown = |wrong: &&WrongAnswer| controls.iter().any(|control| control.wrong_answers.contains(*wrong));
-        excuses.wrong_answers.extend(self.observed.wrong_answers.iter().filter(is_shown).cloned());
-        self.observed.wrong_answers.first().is_some_and(|first| excuses.wrong_answers.contains(first))
     }
 }
 
@@ -210,5 +279,35 @@ mod tests {
         assert!(!is_excused("a 500", "a 500 duplicate"), "the bug is silent");
         assert!(!is_excused("b 500 duplicate", "a 500 duplicate"));
         assert!(!symptoms("a").are_shown_by([].iter()));
+    }
+
+    #[test]
+    fn a_refused_connection_keeps_its_place_among_requests_with_one_title() {
+        let call = Call::begin(b"12345", Duration::ZERO);
+        let fates = [Fate::Served, Fate::NeverSent, Fate::Unanswered, Fate::NeverSent, Fate::Served];
+        let mut own = Interruptions::of_every_request();
+        own.fates = fates.map(|fate| (call.title(&own.vocabulary), fate)).into();
+
+        assert_eq!((own.lets_connect(), own.fate_of(&call)), (true, Fate::Served));
+        assert!(!own.lets_connect());
+        assert_eq!(
+            [(); 4].map(|()| own.fate_of(&call)),
+            [Fate::Unanswered, Fate::Refused, Fate::Served, Fate::Refused]
+        );
+    }
+
+    #[test]
+    fn only_more_successes_and_fewer_refusals_than_in_the_control_are_a_wrong_answer() {
+        let admissions = [("GET /".into(), Admissions { successes: 1, refusals: 2 })].into();
+        let control =
+            Observed { passes: vec![ControlPass { failed_tests: BTreeSet::new(), admissions }], symptoms: None };
+        let is_explained = |successes, refusals| {
+            let subject = Subject::Requests("GET /".into(), Admissions { successes, refusals });
+            control.explains(&WrongAnswer { pass: 0, subject })
+        };
+
+        assert!(!is_explained(2, 1));
+        assert!(is_explained(1, 0), "a test has polled less often");
+        assert!(is_explained(5, 2), "a test has polled more often");
     }
 }

@@ -85,13 +85,16 @@ impl Gateway for TestGateway {
         Some(SocketAddr::new(address_of(&*self.world, host)?, port))
     }
 
+    fn lets_connect(&self) -> bool {
+        self.traffic.borrow_mut().interruptions.as_mut().is_none_or(Interruptions::lets_connect)
+    }
+
     fn lets_send(&self, connection: SocketKey, bytes: &[u8]) -> bool {
         let Traffic { calls, latest, interruptions } = &mut *self.traffic.borrow_mut();
 
         if let Some((place, fate)) = latest.get(&connection)
             && calls[*place].answer.is_none()
         {
-            calls[*place].add(bytes);
             return *fate != Fate::Refused;
         }
 
@@ -115,7 +118,7 @@ impl Gateway for TestGateway {
         let is_let_in = match fate {
             Fate::Served => true,
             Fate::Fails(status) => Answer::replace_status(bytes, *status),
-            Fate::Refused | Fate::Unanswered => false,
+            Fate::Unanswered | Fate::Refused | Fate::NeverSent => false,
         };
         if is_let_in {
             call.answer = Some(Answer::of(bytes));

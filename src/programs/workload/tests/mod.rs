@@ -35,7 +35,7 @@ use stormglass_lab::sim::Reporter;
 
 use self::baseline::{Baseline, TestFailure, WHOLE_COMMAND};
 use self::command::Command;
-use self::control::{Control, Judged, Repetition, Symptoms, WrongAnswer};
+use self::control::{Charge, Control, ControlPass, Judged, Repetition, Symptoms, WrongAnswer};
 pub use self::control::{Observed, Suspicion, TestOrder};
 use self::passes::{Course, Passes};
 use self::schedule::Schedule;
@@ -154,11 +154,16 @@ impl Tests {
         Some((symptoms, last_place - alike))
     }
 
-    /// All that its passes have shown.
+    /// What it has shown as a control.
     pub fn observed(&self) -> Observed {
         let Some(passes) = self.passes.get() else { return Observed::default() };
-        let wrong_answers = self.wrong_answers_in(&passes.all.borrow()).into_keys().collect();
-        Observed { wrong_answers, symptoms: self.symptoms().map(|(symptoms, _)| symptoms) }
+        let summary_of = |pass: &Pass| ControlPass {
+            failed_tests: tests_of(&pass.failures),
+            admissions: self.baseline.borrow().admissions_in(&pass.results),
+        };
+
+        let passes = passes.all.borrow().iter().map(summary_of).collect();
+        Observed { passes, symptoms: self.symptoms().map(|(symptoms, _)| symptoms) }
     }
 
     /// The control for a failure of this kind, which [`Workload::conclude`] has returned.
@@ -168,16 +173,17 @@ impl Tests {
         let repeat = |count: usize, wrong_answers: &BTreeSet<WrongAnswer>| {
             let mut repetitions = Vec::new();
             for (place, pass) in all[..count].iter().enumerate() {
-                let has_wrong_answer = wrong_answers.iter().any(|(own, _)| *own == place);
+                let has_wrong_answer = wrong_answers.iter().any(|wrong| wrong.pass == place);
                 repetitions.push(Repetition::of(pass, has_wrong_answer, &self.baseline.borrow(), passes.start_of_load));
             }
             repetitions
         };
 
         if kind == FailureKind::Violation {
-            let wrong_answers = &self.observed().wrong_answers - &self.order.borrow().excuses.wrong_answers;
-            let control = Control { repetitions: repeat(wrong_answers.last()?.0 + 1, &wrong_answers), judged: None };
-            return Some(Suspicion { observed: Observed { wrong_answers, symptoms: None }, control });
+            let doubtful = BTreeSet::from_iter(self.wrong_answers_in(&all).into_keys());
+            let wrong_answers = &doubtful - &self.order.borrow().excuses.wrong_answers;
+            let control = Control { repetitions: repeat(wrong_answers.last()?.pass + 1, &wrong_answers), judged: None };
+            return Some(Suspicion { charge: Charge::WrongAnswers(wrong_answers), control });
         }
 
         // From that pass on, the errors are the failure itself. The control must come to them without any help.
@@ -187,21 +193,21 @@ impl Tests {
         let [from, deadline, end] = [all[first].results.began, terms.deadline, last.results.began]
             .map(|time| time.saturating_sub(passes.start_of_load));
 
-        let observed = Observed { wrong_answers: BTreeSet::new(), symptoms: Some(symptoms) };
-        let repetitions = repeat(first, &observed.wrong_answers);
-        Some(Suspicion { observed, control: Control { repetitions, judged: Some(Judged { from, deadline, end }) } })
+        let judged = Some(Judged { from, deadline, end });
+        let control = Control { repetitions: repeat(first, &BTreeSet::new()), judged };
+        Some(Suspicion { charge: Charge::Late(symptoms), control })
     }
 
     /// The first wrong answer that no control has shown too.
     fn judge_answers(&self, passes: &[Pass]) -> Option<Failure> {
         let excused = self.order.borrow().excuses.wrong_answers.clone();
         if !excused.is_empty() {
-            self.reporter.count("wrong answers explained by a control", excused.len() as u64);
+            self.reporter.count("doubtful answers explained by a control", excused.len() as u64);
         }
 
-        let mut wrong = self.wrong_answers_in(passes).into_iter();
-        let ((place, subject), description) = wrong.find(|(wrong, _)| !excused.contains(wrong))?;
-        Some(Self::failure_of_wrong_answer(&passes[place], &subject, &description))
+        let mut all = self.wrong_answers_in(passes).into_iter();
+        let (wrong, description) = all.find(|(wrong, _)| !excused.contains(wrong))?;
+        Some(Self::failure_of_wrong_answer(&passes[wrong.pass], &wrong.subject, &description))
     }
 
     fn excuse_late_pass(&self, pass: &Pass) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use stormglass_kernel::Exit;
+use stormglass_lab::__private::masked;
 
 use super::calls::Call;
 
@@ -35,8 +36,7 @@ pub struct Results {
     /// It is empty unless the command has written JUnit XML.
     pub cases: Vec<Case>,
     pub calls: Vec<Call>,
-    /// Whether a lookup or a connection has failed before any answer.
-    pub has_missed_peer: bool,
+    pub has_failed_lookup: bool,
     /// The words that the team's services have logged meanwhile, each with its service.
     pub logged: BTreeSet<String>,
 }
@@ -68,7 +68,7 @@ pub fn cases_in(xml: &str) -> Vec<Case> {
         } else {
             Ending::Passed
         };
-        cases.push(Case { name, ending });
+        cases.push(Case { name: masked(&name).into(), ending });
     }
     cases
 }
@@ -104,7 +104,7 @@ impl Results {
 
     /// Whether any of its requests has got an error, or no answer.
     pub fn has_met_error(&self) -> bool {
-        self.has_missed_peer || self.calls.iter().any(Call::has_met_error)
+        self.has_failed_lookup || self.calls.iter().any(Call::has_met_error)
     }
 
     /// The first test that its output names as failed. That serves a command without a report.

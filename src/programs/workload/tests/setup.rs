@@ -8,6 +8,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::sim::mistake;
 
 use super::baseline::{Baseline, WHOLE_COMMAND};
+use super::calls::Request;
 use super::control::Interruptions;
 use super::results::Results;
 use super::schedule::passes_per_load;
@@ -43,7 +44,7 @@ impl Tests {
         if !second.has_succeeded() && !are_failures_named {
             self.refuse_second(sim, &first, &second);
         }
-        if second.calls.is_empty() {
+        if second.calls.iter().all(|call| call.request == Request::NeverSent) {
             mistake("the tests send nothing to any service, so no fault can reach them; name the tests of your API");
         }
 

@@ -52,6 +52,7 @@ impl Standing {
     pub fn of(passes: &[Pass], terms: &Terms) -> Self {
         let mut in_a_row = 0;
         let mut has_passed_twice = false;
+        let mut further_passes = 0;
         let mut next_try = terms.tries_from;
         let mut latest = None;
 
@@ -71,6 +72,11 @@ impl Standing {
                 return Self::Late(place);
             }
 
+            // A failure that no broken connection explains may come again, so the suite must outlast its period.
+            if !pass.has_used_up_connection {
+                further_passes += in_a_row + 1;
+            }
+
             let pause = if pass.has_used_up_connection {
                 terms.within / TRIES_WITH_PROGRESS
             } else {
@@ -83,7 +89,7 @@ impl Standing {
         }
 
         let Some(latest) = latest else { return Self::Open(Some(next_try)) };
-        let needed = PASSES_IN_A_ROW + (2 * latest.doubtful_connections).min(TRIES as usize);
+        let needed = PASSES_IN_A_ROW + (further_passes + 2 * latest.doubtful_connections).min(TRIES as usize);
         if in_a_row + 1 < needed {
             Self::Open(Some(next_try))
         } else if in_a_row >= needed && terms.end.is_some_and(|end| latest.results.began >= end) {
@@ -138,6 +144,7 @@ mod tests {
         assert!(!recovers(|_, second| pass(second < 26)));
         assert!(!recovers(|_, second| pass(second > 20)), "it fails only at the end");
         assert!(!recovers(|number, _| pass(number % 3 == 0)), "it never passes three times");
+        assert!(!recovers(|number, _| pass(number % 5 < 2)), "it passes three times, and then fails again");
     }
 
     #[test]

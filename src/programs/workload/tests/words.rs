@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 
-pub fn words_of(text: &str) -> impl Iterator<Item = &str> {
+fn words_of(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+fn has_digit(word: &str) -> bool {
+    word.contains(|character: char| character.is_ascii_digit())
 }
 
 /// The words of a text that have no digit. A number of three digits stays, since it is mostly a status.
 pub fn plain_words_of(text: &str) -> impl Iterator<Item = &str> {
     let is_status = |word: &str| word.len() == 3 && word.parse().is_ok_and(|number: u16| (100..600).contains(&number));
-    let has_digit = |word: &str| word.contains(|character: char| character.is_ascii_digit());
 
     // The point keeps the fraction of a time from looking like a status.
     let words = text.split(|character: char| !character.is_alphanumeric() && character != '.');
@@ -27,22 +30,13 @@ impl Vocabulary {
         Self(second.flat_map(words_of).filter(|word| first.contains(word)).map(String::from).collect())
     }
 
-    /// The text with a star for each word that it does not have.
+    /// The text with a star for each word that it does not have, or that has a digit. A counter can repeat by chance.
     pub fn pattern_of(&self, text: &str) -> String {
-        self.keeping(text, |_| true)
-    }
-
-    /// The same, with a star for each word that has a digit too. A counter can repeat a word by chance.
-    pub fn loose_pattern_of(&self, text: &str) -> String {
-        self.keeping(text, |word| !word.contains(|character: char| character.is_ascii_digit()))
-    }
-
-    fn keeping(&self, text: &str, may_stay: impl Fn(&str) -> bool) -> String {
         let mut pattern = String::new();
 
         for piece in text.split_inclusive(|character: char| !character.is_alphanumeric()) {
             let word = piece.trim_end_matches(|character: char| !character.is_alphanumeric());
-            if word.is_empty() || self.0.contains(word) && may_stay(word) {
+            if word.is_empty() || self.0.contains(word) && !has_digit(word) {
                 pattern += word;
             } else {
                 pattern.push('*');
@@ -69,7 +63,6 @@ mod tests {
     fn a_word_that_only_one_pass_has_used_is_left_out() {
         let vocabulary = Vocabulary::of(["GET /v2/users/ada"].into_iter(), ["GET /v2/users/bob"].into_iter());
 
-        assert_eq!(vocabulary.pattern_of("GET /v2/users/eve"), "GET /v2/users/*");
-        assert_eq!(vocabulary.loose_pattern_of("GET /v2/users/eve"), "GET /*/users/*");
+        assert_eq!(vocabulary.pattern_of("GET /v2/users/eve"), "GET /*/users/*");
     }
 }
