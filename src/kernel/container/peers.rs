@@ -10,8 +10,8 @@ use stormglass_lab::__private::ProcessEnd;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::harness::inject::ledger::Layer;
-use stormglass_lab::world::engine::World;
 use stormglass_lab::world::engine::glass::net::Owner;
+use stormglass_lab::world::engine::{Latency, World};
 
 use super::contacts::{Call, Peer, Period};
 use crate::linux::Kernel;
@@ -70,8 +70,11 @@ impl Rises {
 struct Link {
     /// They have cut, held or reset it, or have changed a lookup of the host.
     cuts: Rises,
-    /// They have slowed a segment down, or have dropped it.
-    delays: Rises,
+    /// They have dropped a segment of it.
+    losses: Rises,
+    /// They have raised its latency above the usual one. Some hosts are far apart without any fault.
+    delays: Periods,
+    usual_round_trip: Option<Duration>,
 }
 
 #[derive(Default)]
@@ -117,6 +120,20 @@ impl Outages {
             host.ids = Some((id, network));
             self.read_links(world, name);
         }
+        if is_blocked(&[Layer::Network]) {
+            self.note_delays(&*sim.lab().world, name);
+        }
+    }
+
+    fn note_delays(&mut self, world: &dyn World, name: &str) {
+        let Some((_, own)) = self.hosts.get(name).and_then(|host| host.ids) else { return };
+        let now = world.world_now().elapsed();
+
+        for ((from, to), link) in self.links.iter_mut().filter(|((from, to), _)| [*from, *to].contains(&own)) {
+            if link.usual_round_trip.is_some_and(|usual| round_trip(world, *from, *to) > usual) {
+                link.delays.add(Period::instant(now));
+            }
+        }
     }
 
     fn read_links(&mut self, world: &dyn World, name: &str) {
@@ -131,7 +148,8 @@ impl Outages {
 
             let link = self.links.entry((own, peer)).or_default();
             link.cuts.note(cuts + world.dns_affected(own), period);
-            link.delays.note(directions.iter().map(|link| link.lost + link.ruled).sum(), period);
+            link.losses.note(directions.iter().map(|link| link.lost).sum(), period);
+            link.usual_round_trip.get_or_insert_with(|| round_trip(world, own, peer));
         }
     }
 
@@ -204,8 +222,9 @@ impl Inquiry<'_> {
         }
 
         let Call::Slow(wait) = call else { return false };
-        let delays = [Some(&peer.stalled), caller.map(|own| &own.stalled), link.map(|link| &link.delays.periods)];
-        delays.into_iter().flatten().any(|delay| delay.meet(wait, Duration::ZERO))
+        let of_hosts = [peer].into_iter().chain(caller).map(|host| &host.stalled);
+        let of_link = link.into_iter().flat_map(|link| [&link.losses.periods, &link.delays]);
+        of_hosts.chain(of_link).any(|delay| delay.meet(wait, Duration::ZERO))
     }
 
     /// A peer answers late or with an error if a call of its own has met a fault at about that time.
@@ -227,6 +246,16 @@ impl Inquiry<'_> {
         }
         false
     }
+}
+
+/// The typical time of a segment there and back.
+fn round_trip(world: &dyn World, host: HostId, peer: HostId) -> Duration {
+    let one_way = |from, to| match world.link(from, to).unwrap_or_else(|| world.default_link()).latency {
+        Latency::Const(time) | Latency::LogNormal { median: time, .. } | Latency::Pareto { min: time, .. } => time,
+        Latency::Uniform { low, high } => (low + high) / 2,
+        Latency::Exponential { min, mean, .. } => min + mean,
+    };
+    one_way(host, peer) + one_way(peer, host)
 }
 
 const fn period_of(call: Call) -> Period {
