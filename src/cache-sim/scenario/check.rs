@@ -17,7 +17,6 @@ use stormglass_cache::ufs::writable::local_path;
 
 use super::command::CommandLine;
 use super::diagnostic::closest;
-use super::manifest::ManifestSource;
 use super::step::Step;
 use super::value::Span;
 use super::workload::SizeRange;
@@ -128,12 +127,6 @@ pub fn spec(path: &str, spec: &Spec) -> Vec<Problem> {
         "say in a line what happens and what must hold",
     );
     nodes(&mut found, spec);
-    for (i, source) in spec.manifests.iter().enumerate() {
-        if let ManifestSource::File(name) = source {
-            let place = format!("manifests.{i}");
-            found.unless(!name.starts_with('/'), &place, "an absolute path", "write a path relative to this file");
-        }
-    }
     if spec.tachyon.is_some() {
         let place = |name: &str| format!("tachyon{name}");
         let help = "keep `tachyon`, or form the cluster from manifests";
