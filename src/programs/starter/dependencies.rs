@@ -169,12 +169,12 @@ mod tests {
 
     #[test]
     fn an_exporter_is_the_teams_own_by_its_code_or_its_publisher() {
-        for (exporter, expected) in [
-            ("a prom/node-exporter", "a db"),
-            ("a other/invoice-exporter mounted", "db"),
-            ("a acme/invoice-exporter", "db"),
+        for (web, exporter, expected) in [
+            ("web acme/web", "a prom/node-exporter", "a db"),
+            ("web acme/web mounted", "a other/invoice-exporter mounted", "db"),
+            ("web acme/web", "a acme/invoice-exporter", "db"),
         ] {
-            assert_eq!(dependencies(&["web acme/web", exporter, "db redis"]).as_deref(), Some(expected), "{exporter}");
+            assert_eq!(dependencies(&[web, exporter, "db redis"]).as_deref(), Some(expected), "{exporter}");
         }
     }
 }
