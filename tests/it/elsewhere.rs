@@ -30,9 +30,9 @@ fn scenarios_come_with_the_program() {
         assert!(text(&list.stdout).contains(name), "{name}");
     }
 
-    // Either hunt loads every storm. The short one ends after its first run, and its harmless bug spares it the canaries.
+    // Either hunt loads every storm. The short one runs only the last, and its harmless bug spares it the canaries.
     let whole = ["hunt", "--seeds", "0..1", "--quiet"];
-    let short = ["hunt", "--for", "1s", "--seed-base", "0", "--jobs", "1", "--plant", "freed-by-deposed", "--quiet"];
+    let short = ["hunt", "--seeds", "0..1", "--shard", "10/10", "--plant", "freed-by-deposed", "--quiet"];
     let storms = stormglass(&folder, if crate::wide::is_on() { &whole } else { &short });
     assert_eq!(storms.status.code(), Some(0), "{}", text(&storms.stderr));
 }
