@@ -106,13 +106,15 @@ impl TestCommand {
                 return Ok(Some(word.clone()));
             }
 
-            let (option, attached) =
-                word.split_once('=').map_or((word.as_str(), None), |(name, own)| (name, Some(own)));
+            let option = word.split('=').next().unwrap_or_default();
             if is_among(option, IDLE_FLAGS) {
                 continue;
             }
 
-            let value = attached.or_else(|| words.next().map(String::as_str)).unwrap_or_default();
+            let value = match word.split_once('=') {
+                Some((_, attached)) => attached,
+                None => words.next().map_or("", String::as_str),
+            };
             match option {
                 "-e" | "--env" if let Some((name, own)) = assignment(value) => _ = self.env.insert(name, own),
                 "-w" | "--workdir" => self.directory = Some(value.into()),
