@@ -11,6 +11,7 @@ mod assigned_passwords;
 mod command_passwords;
 mod configuration_passwords;
 mod encodings;
+mod idle_keys;
 mod login_files;
 mod operators;
 mod outline;

@@ -1,7 +1,9 @@
 //! Each key of the Compose Specification acts, has no effect, or is refused. No key is dropped in silence.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::path::Path;
 
+use crate::deployment::idle_keys::IdleKeys;
 use crate::deployment::yaml::Node;
 
 /// The keys of one kind of mapping, with spaces between them.
@@ -62,8 +64,7 @@ pub const FILE_MOUNT: Keys = keys("gid mode source target uid", "");
 
 #[derive(Default)]
 pub struct Idle {
-    /// The keys without effect: by file and by key, their lines.
-    lines: BTreeMap<String, BTreeMap<String, BTreeSet<usize>>>,
+    pub keys: IdleKeys,
     /// All that cannot run, so that a user can change it in one go.
     pub refusals: BTreeSet<String>,
 }
@@ -96,18 +97,7 @@ impl Idle {
     }
 
     pub fn add(&mut self, key: &str, at: &Node) {
-        let file = at.file.path.file_name().unwrap_or_default().to_string_lossy();
-        self.lines.entry(file.into()).or_default().entry(key.into()).or_default().insert(at.line);
-    }
-
-    /// One for each file.
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
-        let entry = |(key, lines): (&String, &BTreeSet<usize>)| {
-            let word = if lines.len() == 1 { "line" } else { "lines" };
-            format!("`{key}` ({word} {})", Vec::from_iter(lines.iter().map(usize::to_string)).join(", "))
-        };
-        self.lines.iter().map(move |(file, keys)| {
-            format!("{file}: without effect: {}", Vec::from_iter(keys.iter().map(entry)).join(", "))
-        })
+        let name = at.file.path.file_name().unwrap_or_default();
+        self.keys.add(Path::new(name), key, at.line);
     }
 }

@@ -83,7 +83,7 @@ fn read_containers(options: &Options, variables: &mut Variables) -> Result<Vec<C
     check_order(&containers)?;
     share_networks(&mut containers)?;
 
-    project.variables.deployment.warnings.extend(project.idle.warnings());
+    project.variables.deployment.warnings.extend(project.idle.keys.warnings());
     Ok(containers)
 }
 

@@ -1,8 +1,5 @@
 //! Each key of a test acts, or gets a warning. No key is dropped in silence.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-
 use super::Reader;
 use crate::deployment::yaml::Node;
 
@@ -62,32 +59,6 @@ pub mod kuttl {
 /// Both tools name the objects to delete in this way.
 pub const REFERENCE: Keys = keys("apiVersion kind labels name namespace", "");
 
-/// The keys without effect: by file and by key, their lines.
-#[derive(Default)]
-pub struct Idle(BTreeMap<PathBuf, BTreeMap<String, BTreeSet<usize>>>);
-
-impl Idle {
-    fn add(&mut self, key: &str, at: &Node) {
-        self.0.entry(at.file.path.clone()).or_default().entry(key.into()).or_default().insert(at.line);
-    }
-
-    /// One for each file.
-    pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-
-        for (file, keys) in &self.0 {
-            let mut entries = Vec::new();
-            for (key, lines) in keys {
-                let word = if lines.len() == 1 { "line" } else { "lines" };
-                let numbers = Vec::from_iter(lines.iter().map(usize::to_string));
-                entries.push(format!("`{key}` ({word} {})", numbers.join(", ")));
-            }
-            warnings.push(format!("{}: without effect: {}", file.display(), entries.join(", ")));
-        }
-        warnings
-    }
-}
-
 impl Reader<'_> {
     /// Warns of each key of a mapping that does not act. Fails if the node is no mapping.
     pub(super) fn check_keys(&mut self, mapping: &Node, keys: &Keys) -> Result<(), String> {
@@ -106,7 +77,7 @@ impl Reader<'_> {
         let is_default = value.text().is_ok_and(|text| DEFAULTS.contains(&(key, text)));
 
         if is_among(keys.idle) {
-            self.idle.add(key, value);
+            self.idle.add(&value.file.path, key, value.line);
         } else if !is_among(keys.acting) && !is_default {
             self.leave_out(value, format_args!("the key `{key}`"));
         }

@@ -21,9 +21,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use self::keys::Idle;
 use super::Deployment;
 use super::changes::{Action, InNamespace};
+use super::idle_keys::IdleKeys;
 use super::yaml::{self, Node};
 use crate::scenario::{read_text, tidy};
 
@@ -101,7 +101,7 @@ pub fn read(
         is_taken,
         tests: Vec::new(),
         has_gap: false,
-        idle: Idle::default(),
+        idle: IdleKeys::default(),
         files: BTreeSet::new(),
     };
 
@@ -151,7 +151,7 @@ struct Reader<'a> {
     tests: Vec<Test>,
     /// Whether a step of the present test is left out.
     has_gap: bool,
-    idle: Idle,
+    idle: IdleKeys,
     /// The files whose objects were asked for.
     files: BTreeSet<PathBuf>,
 }
