@@ -103,7 +103,7 @@ impl Summary {
         self.is_fault_free = self.verdict() == Verdict::Pass && !has_faults;
 
         if self.is_fault_free {
-            let advice = "add `storm: {}` to the scenario, or use `run --seeds`";
+            let advice = "hunt for longer, or add `storm: {}` if the scenario has no faults, or use `run --seeds`";
             self.add_shortfall(format!(
                 "no fault was injected, so this hunt says nothing about fault tolerance; {advice}"
             ));
