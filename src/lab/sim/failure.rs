@@ -199,6 +199,12 @@ impl Sim {
         }
     }
 
+    /// How often a known bug has come so far.
+    #[doc(hidden)]
+    pub fn count_known_bugs(&self) -> u64 {
+        self.known.borrow().seen.values().sum()
+    }
+
     /// If the failure is a known bug, that is counted.
     fn is_known(&self, failure: &Failure) -> bool {
         let known = &mut *self.known.borrow_mut();

@@ -119,9 +119,11 @@ impl Play<'_> {
     /// A pass is no miss if the check that has noticed the loss may be a known bug, or if no server has data to keep.
     fn judge_canary(&self, outcome: &Outcome) -> Canary {
         let may_lose_all = self.stage.servers().iter().all(|host| self.scenario.may_lose_on(host));
+        let known_bugs: u64 = outcome.answer.known().values().sum();
+        let has_known_bug_followed = known_bugs > self.known_bugs_before_wipe.get();
 
         match Canary::of(outcome.verdict) {
-            Canary::Missed if may_lose_all || !outcome.answer.known().is_empty() => Canary::Inconclusive,
+            Canary::Missed if may_lose_all || has_known_bug_followed => Canary::Inconclusive,
             canary => canary,
         }
     }

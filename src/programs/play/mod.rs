@@ -78,6 +78,8 @@ pub struct Play<'s> {
     pub facts: RefCell<Facts>,
     /// Any boot may become a canary, which has these until it has wiped the disks.
     fresh_disks: RefCell<Option<FreshDisks>>,
+    /// How often a known bug had come when the canary wiped the disks.
+    known_bugs_before_wipe: Cell<u64>,
     calm: Calm,
     /// If the team's tests have ended the run.
     suspicion: RefCell<Option<Suspicion>>,
@@ -121,8 +123,10 @@ impl<'s> Play<'s> {
             is_trial: boot.is_trial,
             facts: RefCell::default(),
             fresh_disks: RefCell::default(),
+            known_bugs_before_wipe: Cell::new(0),
             calm: Calm::default(),
             suspicion: RefCell::default(),
+            cured_by: RefCell::default(),
             lasting_troubles: RefCell::default(),
             harm_at: Cell::new(None),
         }
@@ -458,6 +462,7 @@ impl<'s> Play<'s> {
 
     fn wipe_if_canary(&self) {
         if let Some(fresh) = self.fresh_disks.take() {
+            self.known_bugs_before_wipe.set(self.session.sim.count_known_bugs());
             self.stage.wipe(&self.session.sim, &fresh);
 
             // A check must fail for the loss, and not for the restart.

@@ -92,3 +92,20 @@ fn a_hunt_is_vacuous_if_no_check_notices_the_loss_of_all_data() {
     let without_data = Place::new(&(blind.read("s.yaml") + "may_lose: [db]\n"));
     without_data.exits(0, "hunt s.yaml --seeds 0..2");
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+fn only_a_known_bug_after_the_loss_of_all_data_may_have_noticed_it() {
+    let with_known_bug = |client: &str, check: &str| {
+        Place::new(&format!(
+            "name: s\nimage: {{paths: [/bin/sh, /bin/sleep, /bin/sync]}}\nfor: 2s\nknown: [exit-status-1-out-of-stock]\n\
+             servers: [{{hosts: [db], command: [sleep, '9999']}}]\nsteps: [kill: {{target: db, restart_after: 100ms}}]\n\
+             setup: [{{hosts: [db], command: [sh, -c, 'echo > /stock; sync']}}]\n\
+             clients: [{{hosts: [client], command: [sh, -c, '{client}']}}]\n\
+             checks: [{{hosts: [db], command: [sh, -c, '{check}']}}]"
+        ))
+    };
+    let fails = "echo out of stock; exit 1";
+
+    with_known_bug("true", &format!("test -e /stock || {{ {fails}; }}")).exits(0, "hunt s.yaml --seeds 0..2");
+    assert_has(&with_known_bug(fails, "true").exits(13, "hunt s.yaml --seeds 0..2"), &["no check noticed"]);
+}
