@@ -360,18 +360,20 @@ impl Report {
         Some((message.clone(), place, cause_of_type(message)))
     }
 
-    /// The last `Caused by` is where it began.
+    /// The last cause is where it began. Node's `fetch` wraps each error of the network in a `TypeError`.
     fn read_exception(&self) -> (String, Option<String>, EndCause) {
-        let origin = self.lines.iter().rposition(|line| line.starts_with("Caused by: ")).unwrap_or(0);
-        let message = &self.lines[origin];
+        let is_cause = |line: &String| line.starts_with("Caused by: ") || line.trim_start().starts_with("[cause]: ");
+        let origin = self.lines.iter().rposition(is_cause).unwrap_or(0);
+        let message = self.lines[origin].trim_start();
 
         let is_of_program = |line: &&String| !has_any(line, &["at java.", "at jdk.", "at sun.", "node:", "at System."]);
         let frames =
             self.lines[origin + 1..].iter().filter(|line| line.trim_start().starts_with("at ")).filter(is_of_program);
         let own = (self.runtime == Runtime::Ruby || message.contains(".php:")).then_some(message);
-        let place = own.into_iter().chain(frames).find_map(|line| file_and_line(&line.replace(":line ", ":")));
+        let mut lines = own.into_iter().chain(frames.map(String::as_str));
+        let place = lines.find_map(|line| file_and_line(&line.replace(":line ", ":")));
 
-        (message.clone(), place, cause_of_type(message))
+        (message.into(), place, cause_of_type(message))
     }
 }
 
@@ -432,6 +434,14 @@ mod tests {
             (
                 "TypeError: x is undefined\n    at get (/app/a.js:3:9)\n\nNode.js v20.1.0",
                 "RuntimeError TypeError at /app/a.js:3",
+            ),
+            (
+                "TypeError: fetch failed\n    at f (/app/a.js:3:9) {\n  [cause]: Error: connect ECONNREFUSED\n}\n\nNode.js v26.1.0",
+                "Deliberate",
+            ),
+            (
+                "Error: no cart\n    at f (/app/a.js:3:9) {\n  [cause]: TypeError: x is null\n      at g (/app/b.js:7:1)\n}\n\nNode.js v26.1.0",
+                "RuntimeError TypeError at /app/b.js:7",
             ),
             ("TypeError: logged, and survived", "none"),
             ("a.rb:3:in `get': undefined method `x' for nil (NoMethodError)", "RuntimeError NoMethodError at a.rb:3"),
