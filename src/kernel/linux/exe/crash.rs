@@ -126,6 +126,10 @@ impl Process {
             ChildCrashes::Excused => Some(Excuse::MayCrash),
             _ => self.kernel.has_child_lost_peer(self.owner, &end).then_some(Excuse::PeerDown),
         };
+        if excuse == Some(Excuse::PeerDown) {
+            self.expect_successor(&end);
+        }
+
         let at = self.kernel.world.world_now();
         self.kernel.reporter.report_end(Ended { host, process: self.owner.process, at, end, excuse });
     }

@@ -89,6 +89,7 @@ struct Exe {
     signals: Signals,
     timers: Timers,
     family: Family,
+    is_older_than_faults: bool,
     /// Whether it has accepted a connection.
     has_accepted: Cell<bool>,
     /// Only a task can close a socket. So after a kill from outside of any task, its threads close its files.
@@ -152,7 +153,8 @@ impl Kernel {
 
     fn new_process(self: &Rc<Self>, settings: Rc<Settings>, parent: Option<&Rc<Process>>) -> Rc<Process> {
         let seed = self.executables.next_seed();
-        let mut process = Process::new(self.clone(), settings, |name| seed.stream(name, 0), Exe::default());
+        let exe = Exe { is_older_than_faults: self.reporter.time_of_last_fault().is_none(), ..Exe::default() };
+        let mut process = Process::new(self.clone(), settings, |name| seed.stream(name, 0), exe);
         if let Some(parent) = parent {
             process.inherit(parent);
         }

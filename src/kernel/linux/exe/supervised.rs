@@ -1,4 +1,4 @@
-//! Finds a child process that its supervisor starts again and again in vain.
+//! Finds a child process that its supervisor starts again and again in vain, or that nobody starts again.
 //!
 //! One exit code of a child is its parent's business. A server that has not come back by the end of the run is not.
 
@@ -67,15 +67,47 @@ fn when_wrapped_server_listened(wrapper: &Command, all: &BTreeMap<Command, Start
     siblings.iter().filter_map(|starts| starts.listened).max().filter(|_| !is_any_up)
 }
 
+/// A child of the boot that has crashed with a peer. That is excused only if it, or its container, starts again.
+struct Departed {
+    command: Command,
+    /// The first process of its container.
+    root: Weak<Process>,
+    /// Any process with a higher ID has started after its end.
+    latest_id: u32,
+    at: SimTime,
+    end: ProcessEnd,
+}
+
+impl Departed {
+    fn is_missing(&self) -> bool {
+        let Some(root) = living(&self.root) else { return false };
+
+        // The arguments of a worker may have its number, or that of a descriptor.
+        let is_successor = |process: &Rc<Process>| {
+            let Command { host, program, args_of_parent, .. } = process.command();
+            let is_alike = program == self.command.program && args_of_parent == self.command.args_of_parent;
+            process.id > self.latest_id && host == self.command.host && is_alike
+        };
+        !root.kernel.executables.living().iter().any(is_successor)
+    }
+}
+
 #[derive(Default)]
-pub struct Supervised(RefCell<BTreeMap<Command, Starts>>);
+pub struct Supervised {
+    starts: RefCell<BTreeMap<Command, Starts>>,
+    departed: RefCell<Vec<Departed>>,
+}
 
 impl Supervised {
     /// Call it at the end of the run.
     pub fn check(&self, reporter: &Reporter, now: SimTime) {
-        let last_fault = reporter.time_of_last_fault().unwrap_or_default();
+        for Departed { command, at, end, .. } in self.departed.take().into_iter().filter(Departed::is_missing) {
+            let evidence = Evidence::End(Box::new(end));
+            reporter.report_failure(Failure::on(&command.host, FailureKind::Crash, evidence).at(at));
+        }
 
-        let all = self.0.borrow();
+        let last_fault = reporter.time_of_last_fault().unwrap_or_default();
+        let all = self.starts.borrow();
         for (command @ Command { host, program, .. }, starts) in
             all.iter().filter(|(_, own)| own.failures.len() == LOOP)
         {
@@ -107,7 +139,7 @@ impl Process {
     }
 
     pub(in crate::linux) fn note_listening(&self) {
-        let mut all = self.kernel.supervised.0.borrow_mut();
+        let mut all = self.kernel.supervised.starts.borrow_mut();
         let own = self.kernel.executables.all.borrow().get(&self.id).cloned().unwrap_or_default();
 
         // The scripts between a supervisor and its server count as that server.
@@ -119,14 +151,28 @@ impl Process {
         }
     }
 
+    /// A later child may be a command that runs once, such as that of a cron job.
+    pub(super) fn expect_successor(&self, end: &ProcessEnd) {
+        let root = std::iter::successors(self.parent(), |ancestor| ancestor.parent()).last();
+        let Some(root) = root.filter(|_| self.exe().is_older_than_faults) else { return };
+
+        self.kernel.supervised.departed.borrow_mut().push(Departed {
+            command: self.command(),
+            root: Rc::downgrade(&root),
+            latest_id: self.kernel.executables.all.borrow().keys().next_back().copied().unwrap_or_default(),
+            at: self.kernel.world.world_now(),
+            end: end.clone(),
+        });
+    }
+
     pub(super) fn note_success_of_child(&self) {
-        if let Some(starts) = self.kernel.supervised.0.borrow_mut().get_mut(&self.command()) {
+        if let Some(starts) = self.kernel.supervised.starts.borrow_mut().get_mut(&self.command()) {
             starts.failures.clear();
         }
     }
 
     pub(super) fn note_failure_of_child(&self, end: ProcessEnd) {
-        let mut all = self.kernel.supervised.0.borrow_mut();
+        let mut all = self.kernel.supervised.starts.borrow_mut();
         let starts = all.entry(self.command()).or_default();
 
         if starts.failures.len() == LOOP {
