@@ -15,6 +15,8 @@ use crate::linux::Kernel;
 
 /// No program gives up on a shorter wait.
 const LONG_WAIT: Duration = Duration::from_millis(100);
+/// A peer that has had a request for so long, on an intact connection, does not owe its silence to an earlier fault.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(10);
 /// A closed contact is kept for this long. It explains no later exit.
 const KEPT_FOR: Duration = Duration::from_secs(30);
 
@@ -52,6 +54,19 @@ pub enum Call {
     Slow(Period),
 }
 
+impl Call {
+    pub(super) fn later_by(self, time: Duration) -> Self {
+        let later = |period: Period| Period { from: period.from + time, until: period.until + time };
+
+        match self {
+            Self::Heard(at) => Self::Heard(at + time),
+            Self::Listened(at) => Self::Listened(at + time),
+            Self::Failed(period) => Self::Failed(later(period)),
+            Self::Slow(period) => Self::Slow(later(period)),
+        }
+    }
+}
+
 /// A connection or a lookup.
 pub struct Contact {
     pub process: ProcessId,
@@ -60,6 +75,8 @@ pub struct Contact {
     /// Since when a request has had no answer. The handshake is a request too.
     asked_at: Cell<Option<Duration>>,
     has_connected: Cell<bool>,
+    /// When the connection was last known to have survived all faults.
+    intact_at: Cell<Duration>,
     answered_at: Cell<Option<Duration>>,
     /// Whether the program has looked for more bytes since the last answer.
     is_listening: Cell<bool>,
@@ -73,6 +90,12 @@ impl Contact {
     pub(crate) fn note_request(&self, now: Duration) {
         self.note_handshake(now);
         self.asked_at.update(|earlier| earlier.or(Some(now)));
+    }
+
+    /// A program that only writes, as one that ships logs, never gets an answer. Its wait must not date back for good.
+    pub(crate) fn note_intact(&self, now: Duration) {
+        self.intact_at.set(now);
+        self.asked_at.update(|since| since.map(|since| since.max(now.saturating_sub(ANSWERS_WITHIN))));
     }
 
     pub(crate) fn note_listening(&self) {
@@ -150,7 +173,7 @@ impl Contact {
         }
         if let Some(failures) = self.failures.get() {
             // A pool finds a broken connection only when it next uses it.
-            calls.push(Call::Failed(Period { from: self.opened_at, until: failures.until }));
+            calls.push(Call::Failed(Period { from: self.intact_at.get(), until: failures.until }));
         }
         if let Some(from) = self.asked_at.get() {
             let wait = Period { from, until: end };
@@ -174,6 +197,7 @@ impl Kernel {
             opened_at: now,
             asked_at: Cell::new(Some(now)),
             has_connected: Cell::new(false),
+            intact_at: Cell::new(now),
             answered_at: Cell::new(None),
             is_listening: Cell::new(false),
             long_wait: Cell::new(None),

@@ -82,6 +82,8 @@ struct Host {
     /// Its own ID, and that of the host whose network it uses. The API of a cluster is no host, and has none.
     ids: Option<(HostId, HostId)>,
     links_read_at: Duration,
+    /// Whether it has ever listened on a port.
+    is_server: bool,
     is_down: bool,
     down: Periods,
     /// It was frozen, or its disk had a fault.
@@ -97,13 +99,20 @@ pub struct Outages {
 }
 
 impl Outages {
-    /// Call it often for each host. `carrier` is the node of a pod. A host that a fault has hit is down until it is ready.
+    /// Call it often for each host. `carrier` is the node of a pod.
+    ///
+    /// A host that a fault has hit is down until it is ready, and a server also until it listens again.
     pub fn observe(&mut self, sim: &Sim, name: &str, carrier: Option<&str>, is_ready: bool) {
         let is_blocked = |layers: &[Layer]| [name].into_iter().chain(carrier).any(|own| sim.is_blocked(own, layers));
         let now = sim.now();
         let host = self.hosts.entry(name.into()).or_default();
 
-        host.is_down = is_blocked(&STOPPING) || !is_ready && (host.is_down || is_blocked(&IMPAIRING));
+        let ids = host.ids;
+        let listens =
+            || ids.zip(Kernel::of(sim).ok()).is_some_and(|((id, _), kernel)| !kernel.listeners(id).is_empty());
+        let was_hit = host.is_down || is_blocked(&IMPAIRING);
+
+        host.is_down = is_blocked(&STOPPING) || was_hit && (!is_ready || host.is_server && !listens());
         if host.is_down {
             host.down.add(Period::instant(now));
         }
@@ -117,6 +126,7 @@ impl Outages {
             let id = sim.machine(name).0;
             let network = world.as_glass().map_or(id, |glass| glass.network(|net, _| net.network_of(id)));
 
+            host.is_server = host.is_server || listens();
             host.ids = Some((id, network));
             self.read_links(world, name);
         }
@@ -221,7 +231,12 @@ impl Inquiry<'_> {
             return true;
         }
 
+        // Between distant hosts, every call takes long.
         let Call::Slow(wait) = call else { return false };
+        if link.and_then(|link| link.usual_round_trip).is_some_and(|usual| wait.until - wait.from < 2 * usual) {
+            return false;
+        }
+
         let of_hosts = [peer].into_iter().chain(caller).map(|host| &host.stalled);
         let of_link = link.into_iter().flat_map(|link| [&link.losses.periods, &link.delays]);
         of_hosts.chain(of_link).any(|delay| delay.meet(wait, Duration::ZERO))
@@ -238,8 +253,11 @@ impl Inquiry<'_> {
         for contact in self.kernel.contacts_of(id) {
             for own in contact.calls(self.now) {
                 let (Call::Failed(inner) | Call::Slow(inner)) = own else { continue };
-                let is_near = inner.from <= outer.until && outer.from <= inner.until + RECOVERS_WITHIN;
-                if is_near && self.has_met_fault(peer, &contact.peer, own, asked) {
+
+                // A circuit breaker passes an earlier failure on. That must not add to the aftermath of the fault.
+                let age = outer.from.saturating_sub(inner.until);
+                let is_near = inner.from <= outer.until && age <= RECOVERS_WITHIN;
+                if is_near && self.has_met_fault(peer, &contact.peer, own.later_by(age), asked) {
                     return true;
                 }
             }

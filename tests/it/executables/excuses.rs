@@ -84,6 +84,92 @@ fn a_timeout_may_wait_for_the_next_retransmission_and_no_longer() {
     }
 }
 
+/// `app` runs its script only in its first life. `front` answers `/cgi-bin/ask` once `front_asks` has succeeded.
+fn chain(app: &str, front_asks: &str, db: &str, steps: &str) -> Place {
+    let front = format!(
+        "mkdir -p /tmp/cgi-bin; printf '#!/bin/sh\\n{front_asks} && echo Content-Type: text/plain && echo' >/tmp/cgi-bin/ask; \
+         chmod +x /tmp/cgi-bin/ask; {SERVER}"
+    );
+    let once = format!("test -e /again && sleep 999; touch /again; sleep 1; {app}");
+    let compose = serde_json::json!({"services": {
+        "app": {"image": "box", "command": [once], "restart": "always"},
+        "front": {"image": "box", "command": [front]},
+        "db": {"image": "box", "command": [db]},
+    }});
+
+    let place = services(&format!("steps: [wait: 1s, {steps}]"), &compose.to_string());
+    let scenario = place.read("s.yaml").replace("for: 5s", "for: 60s");
+    place.with("s.yaml", &scenario)
+}
+
+const ASK_FRONT: &str = "busybox wget -q -O /dev/null http://front/cgi-bin/ask";
+const ASK_DB: &str = "busybox nc db 80 </dev/null";
+const KILL_DB: &str = "kill: {target: db, restart_after: 3s}";
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_peer_passes_a_fault_on_only_if_its_own_call_has_just_met_it() {
+    let exits_on_error = format!("while {ASK_FRONT}; do sleep 0.5; done; exit 1");
+    let exits_anyway =
+        |seconds: u32| format!("for round in $$(seq {seconds}); do {ASK_FRONT} || true; sleep 1; done; exit 3");
+
+    for (app, front_asks, code) in [
+        (exits_on_error, ASK_DB, 0),
+        (exits_anyway(4), "true", 15),
+        (exits_anyway(4), "busybox nc app 80 </dev/null", 15),
+        (exits_anyway(25), ASK_DB, 15),
+    ] {
+        chain(&app, front_asks, SERVER, KILL_DB).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_stalled_disk_explains_only_an_exit_that_has_waited_for_it() {
+    let impatient =
+        |ask: &str| format!("for round in 1 2 3 4 5 6; do timeout 1 {ask} || exit 1; sleep 0.5; done; exit 3");
+    let writes = format!("while true; do echo >/file; sync; sleep 0.5; done & {SERVER}");
+
+    for (ask, front_asks, stalled, code) in
+        [(ASK_FRONT, "echo >/file && sync", "front", 0), (ASK_DB, "true", "db", 15), (ASK_FRONT, "sleep 0.3", "db", 15)]
+    {
+        let stall = format!("disk_stall: {{target: {stalled}, for: 10s}}");
+        chain(&impatient(ask), front_asks, &writes, &stall).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_server_is_down_until_it_listens_again() {
+    let starts_slowly = format!("test -e /again && sleep 30; touch /again; {SERVER}");
+
+    for (pause, code) in [(25, 0), (55, 15)] {
+        let app = format!("sleep {pause}; {ASK_DB} || true; exit 1");
+        chain(&app, "true", &starts_slowly, KILL_DB).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_connection_that_has_survived_a_fault_explains_no_later_exit() {
+    let ships_logs = "for round in $$(seq 40); do echo line; sleep 1; done | timeout 35 busybox nc db 80 || exit 1";
+    let collects = "busybox nc -ll -p 80 -e sh -c 'cat >/dev/null'";
+    let waits = "(echo ask; sleep 99) | timeout 35 busybox nc db 80 || kill -USR1 $$$$";
+
+    chain(ships_logs, "true", collects, "freeze: {target: db, for: 3s}").exits(15, "run s.yaml");
+
+    // After a silent kill, the answer to an old request never comes.
+    let gives_up = format!("trap 'exit 1' USR1; {waits}");
+    chain(&gives_up, "true", collects, "silent_kill: {target: db, for: 3s}").exits(0, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_child_that_crashes_with_its_peer_must_start_again() {
+    let worker = format!(
+        "sh -c 'until {ASK_DB}; do sleep 1; done; while {ASK_DB}; do sleep 0.5; done; echo panic: closed >&2; exit 2'"
+    );
+
+    for (app, code) in [(format!("while true; do {worker} || true; done"), 0), (format!("{worker} & sleep 999"), 15)] {
+        assert_has(&chain(&app, "true", SERVER, KILL_DB).exits(code, "run s.yaml"), &["panic"]);
+    }
+}
+
 #[cfg_attr(feature = "all-tests", test)]
 fn a_pod_may_exit_only_while_a_fault_holds_its_own_peer_down() {
     let pod = |name: &str, script: &str| {

@@ -156,6 +156,15 @@ impl Tcp {
         }
     }
 
+    fn note_if_intact(&self) {
+        let State::Stream(key) = self.state.get() else { return };
+        self.note(|contact, now| {
+            if self.kernel.net(|net, _| Ok(SocketDetails(net).is_intact(key))) == Ok(true) {
+                contact.note_intact(now);
+            }
+        });
+    }
+
     fn note_if_failed<T>(&self, result: Result<T>) -> Result<T> {
         if result.as_ref().is_err_and(|error| *error != AGAIN) {
             self.note(Contact::note_failure);
@@ -164,6 +173,7 @@ impl Tcp {
     }
 
     fn close_contact(&self) {
+        self.note_if_intact();
         let Some(contact) = self.contact.take() else { return };
         let state = self.stream(0).map(|key| self.readiness(key)).unwrap_or_default();
         contact.note_close(self.kernel.world.world_now().elapsed(), state.read_closed || state.dead);
@@ -355,6 +365,7 @@ impl Protocol for Tcp {
         require(!self.readiness(key).connecting, libc::EAGAIN)?;
         require(self.gateway.get().is_none_or(|gateway| gateway.lets_send(key, bytes)), libc::ECONNRESET)?;
 
+        self.note_if_intact();
         self.note(Contact::note_request);
         let sent = self.note_if_failed(self.poll(|net, cx, context| net.poll_write(cx, key, context, bytes)))?;
         if sent < bytes.len() {
@@ -388,6 +399,7 @@ impl Protocol for Tcp {
                 let is_let_in = self.gateway.get().is_none_or(|gateway| gateway.lets_receive(key, &mut into[..len]));
                 require(is_let_in, libc::ECONNRESET)?;
                 self.note(Contact::note_answer);
+                self.note_if_intact();
             }
         }
         Ok(Received::bytes(len))

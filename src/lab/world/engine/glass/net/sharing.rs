@@ -96,6 +96,13 @@ impl SocketDetails<'_> {
         conn.end[side].phase == Phase::Up && input.readable() == 0 && !input.fin_delivered()
     }
 
+    /// Whether both ends are open, and each has got all that the other has written. Only a judge may know that.
+    pub fn is_intact(&mut self, stream: SocketKey) -> bool {
+        let Some((conn, _)) = self.0.held(stream) else { return false };
+        let are_ends_up = conn.end.iter().all(|end| end.phase == Phase::Up);
+        are_ends_up && conn.flow.iter().all(|flow| !flow.fin && flow.delivered == flow.written)
+    }
+
     /// The bytes that were written and not acknowledged.
     pub fn unacknowledged(&mut self, stream: SocketKey) -> u64 {
         self.0.held(stream).map_or(0, |(conn, side)| conn.flow[side].written.saturating_sub(conn.flow[side].acked))
