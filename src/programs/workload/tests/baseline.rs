@@ -105,6 +105,9 @@ impl Baseline {
             baseline.usual.insert(test.clone(), usual);
         }
 
+        let [texts, later_texts] = passes.map(|pass| pass.calls.iter().map(|call| &*call.text));
+        let words_of_texts = Vocabulary::of(texts, later_texts);
+
         baseline.usual_statuses = passes.map(|pass| baseline.statuses_of(pass));
         for pass in passes {
             baseline.usual_exits.extend(pass.exit);
@@ -115,7 +118,8 @@ impl Baseline {
             }
             for [call, next] in pass.calls.array_windows() {
                 let has_slept = call.ended.is_some_and(|ended| next.began >= ended + SHORTEST_POLL);
-                if has_slept && call.request == next.request && is_refusal(call.status()) && is_success(next.status()) {
+                let has_changed = is_refusal(call.status()) && is_success(next.status());
+                if has_slept && has_changed && next.repeats(call, &words_of_texts) {
                     baseline.awaited.insert(call.title(&baseline.words_of_requests));
                 }
             }
@@ -366,6 +370,29 @@ mod tests {
 
             let doubtful = Baseline::of(&usual, &usual).doubtful_successes_in(&calling(&[("/export", 200)]));
             assert_eq!(!doubtful.is_empty(), is_doubtful);
+        }
+    }
+
+    #[test]
+    fn a_request_with_another_login_is_no_poll() {
+        for ([refused, admitted], is_doubtful) in [
+            (["X-Request-Id: ID1", "X-Request-Id: ID2"], false),
+            (["Accept: text", "Accept: text\r\nX-Api-Key: ID1"], true),
+            (["Authorization: Bearer ID1", "Authorization: Bearer ID2"], true),
+            (["\r\npassword=wrong", "\r\npassword=right"], true),
+        ] {
+            let pass_with = |id: &str| {
+                let mut pass = calling(&[("/me", 401), ("/me", 200)]);
+                pass.calls[0].text = refused.replace("ID", id);
+                pass.calls[1].text = admitted.replace("ID", id);
+                pass.calls[0].ended = Some(Duration::ZERO);
+                pass.calls[1].began = Duration::from_millis(100);
+                pass
+            };
+
+            let baseline = Baseline::of(&pass_with("a"), &pass_with("b"));
+            let doubtful = baseline.doubtful_successes_in(&calling(&[("/me", 200), ("/me", 200)]));
+            assert_eq!(!doubtful.is_empty(), is_doubtful, "{admitted}");
         }
     }
 }

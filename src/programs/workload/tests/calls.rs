@@ -8,6 +8,8 @@ use super::words::Vocabulary;
 
 /// So many bytes of a request line tell it from the others.
 const LONGEST_REQUEST: usize = 500;
+/// So many bytes of a whole request tell it from another one with the same line.
+const MOST_KEPT: usize = 4000;
 /// Where the status stands in `HTTP/1.1 200 OK`.
 const STATUS: std::ops::Range<usize> = 9..12;
 
@@ -40,6 +42,8 @@ impl Answer {
 #[derive(Debug, Clone)]
 pub struct Call {
     pub request: Request,
+    /// The first bytes of an HTTP request. They may have secrets, so they are only compared.
+    pub text: String,
     pub began: Duration,
     pub ended: Option<Duration>,
     pub answer: Option<Answer>,
@@ -65,11 +69,32 @@ impl Call {
             }
             None => Request::Opaque(bytes.len()),
         };
-        Self { request, began: now, ended: None, answer: None }
+        let mut call = Self { request, text: String::new(), began: now, ended: None, answer: None };
+        call.add(bytes);
+        call
+    }
+
+    /// The test has sent more of the request.
+    pub fn add(&mut self, bytes: &[u8]) {
+        if self.http_request().is_some() {
+            let room = MOST_KEPT.saturating_sub(self.text.len());
+            self.text += &String::from_utf8_lossy(&bytes[..bytes.len().min(room)]);
+        }
+    }
+
+    /// Whether it asks the same as another call, as the same user. Any other header may have a fresh ID.
+    pub fn repeats(&self, other: &Self, vocabulary: &Vocabulary) -> bool {
+        let has_same_words = vocabulary.known_words_of(&self.text).eq(vocabulary.known_words_of(&other.text));
+        self.request == other.request && has_same_words && self.logins().eq(other.logins())
+    }
+
+    fn logins(&self) -> impl Iterator<Item = &str> {
+        let is_login = |name: &str| ["authorization", "cookie"].iter().any(|own| name.eq_ignore_ascii_case(own));
+        self.text.lines().filter(move |line| line.split_once(':').is_some_and(|(name, _)| is_login(name)))
     }
 
     pub const fn never_sent(began: Duration) -> Self {
-        Self { request: Request::NeverSent, began, ended: None, answer: None }
+        Self { request: Request::NeverSent, text: String::new(), began, ended: None, answer: None }
     }
 
     pub fn http_request(&self) -> Option<&str> {

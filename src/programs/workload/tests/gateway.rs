@@ -95,6 +95,7 @@ impl Gateway for TestGateway {
         if let Some((place, fate)) = latest.get(&connection)
             && calls[*place].answer.is_none()
         {
+            calls[*place].add(bytes);
             return *fate != Fate::Refused;
         }
 

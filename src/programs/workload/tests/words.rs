@@ -30,6 +30,10 @@ impl Vocabulary {
         Self(second.flat_map(words_of).filter(|word| first.contains(word)).map(String::from).collect())
     }
 
+    pub fn known_words_of<'t>(&self, text: &'t str) -> impl Iterator<Item = &'t str> {
+        words_of(text).filter(|word| self.0.contains(*word))
+    }
+
     /// The text with a star for each word that it does not have, or that has a digit. A counter can repeat by chance.
     pub fn pattern_of(&self, text: &str) -> String {
         let mut pattern = String::new();
