@@ -158,6 +158,9 @@ fn any_other_wrong_answer_is_shown_and_fails_only_a_chosen_test() {
 
     shop("", &[&chosen, RESTART]).exits(0, "run s.yaml");
     assert_has(&shop("", &[&chosen.replace("read_*", "raed_*")]).exits(2, "run s.yaml"), &["matches no test"]);
+
+    let opaque = "tests: {image: redis, always_right: ['*'], command: [redis-cli, -h, db, ping]}";
+    assert_has(&shop("", &[opaque]).exits(2, "run s.yaml"), &["`always_right` needs HTTP/1"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

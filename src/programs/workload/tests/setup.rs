@@ -57,7 +57,7 @@ impl Tests {
             mistake("the tests also pass when they cannot reach any service; let the command exit with an error then");
         }
 
-        self.require_chosen_tests(&baseline);
+        self.require_chosen_tests(&baseline, &second);
         self.warn_of_limits(sim, &baseline);
         (baseline, time_limit)
     }
@@ -109,8 +109,14 @@ impl Tests {
         mistake(&format!("the tests fail without any fault: {}; {advice}{output}", results.ending()))
     }
 
-    /// A pattern that matches no test would check nothing.
-    fn require_chosen_tests(&self, baseline: &Baseline) {
+    /// `always_right` would check nothing with a pattern that matches no test, or with answers that cannot be read.
+    fn require_chosen_tests(&self, baseline: &Baseline, pass: &Results) {
+        if !self.always_right.is_empty() && pass.calls.iter().all(|call| call.status().is_none()) {
+            mistake(
+                "tests: `always_right` needs HTTP/1 without TLS, since only a status tells an error from an answer",
+            );
+        }
+
         let mut tests = Vec::from_iter(baseline.required().map(String::as_str));
         if tests.is_empty() {
             tests.push(WHOLE_COMMAND);
