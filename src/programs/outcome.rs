@@ -44,6 +44,8 @@ pub struct Outcome {
     pub(crate) needs_clock_step: Option<NeedsClockStep>,
     /// If its failure is that of the team's tests.
     pub(crate) suspicion: Option<Suspicion>,
+    /// The service whose trial restart has ended the failure.
+    pub(crate) cured_by: Option<String>,
     /// Of a control.
     pub(crate) observed: Option<Observed>,
     /// Whether the failure of the team's tests also shows without the faults. The run is then vacuous.
@@ -80,6 +82,7 @@ impl Outcome {
             outages: Outages::default(),
             needs_clock_step: None,
             suspicion: None,
+            cured_by: None,
             observed: None,
             is_excused: false,
             lasting_troubles: BTreeSet::new(),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import base64
+import bisect
 import contextlib
 import http.client
 import ipaddress
@@ -23,7 +24,7 @@ import tempfile
 import threading
 import time
 import urllib.parse
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -39,6 +40,8 @@ FIRST_ADDRESSES: dict[str, list[str]] = {}
 CLIENT = "this machine"
 RUNNER = "test-runner-1"
 PASSES_IN_A_ROW = 3
+MOST_INTERRUPTIONS = 100
+MOST_PACKETS = 7000
 SUITES: list[Tests] = []
 
 
@@ -385,8 +388,8 @@ def add_test_runner(project: Any, like: str | None, image: str | None, directory
     project["services"]["test-runner"] = runner
 
 
-def cases_in(xml: str) -> list[tuple[str, str]]:
-    """The name of each test in a JUnit report, and how it has ended. Any other text has none."""
+def cases_in(xml: str) -> list[tuple[str, str, str]]:
+    """The name of each test in a JUnit report, how it has ended, and why. Any other text has none."""
     try:
         elements = list(ElementTree.fromstring(xml).iter())
     except ElementTree.ParseError:
@@ -399,22 +402,32 @@ def cases_in(xml: str) -> list[tuple[str, str]]:
             name = f"{case.get('classname')}.{name}"
 
         # A test that has passed only when its tool ran it again has failed.
-        tags = {child.tag.rpartition("}")[2] for child in case}
-        if tags & {"failure", "error", "flakyFailure", "flakyError"}:
-            cases.append((name, "failed"))
+        parts = {child.tag.rpartition("}")[2]: child for child in case}
+        failures = [parts[tag] for tag in ["failure", "error", "flakyFailure", "flakyError"] if tag in parts]
+        if failures:
+            texts = [text for failure in failures for text in [failure.get("message", ""), *failure.itertext()]]
+            cases.append((name, "failed", " ".join(texts)))
         else:
-            cases.append((name, "skipped" if "skipped" in tags else "passed"))
+            cases.append((name, "skipped" if "skipped" in parts else "passed", ""))
     return cases
+
+
+def plain_words_of(text: str) -> set[str]:
+    """The words of a text that have no digit. A number of three digits stays, since it is mostly a status."""
+    words = [word.rstrip(".") for word in re.findall(r"[\w.]+", text)]
+    return {word for word in words if re.fullmatch(r"\D+|[1-5]\d\d", word)}
 
 
 class Pass:
     """What one run of the test command has shown. It has no exit code if it has not ended."""
 
-    def __init__(self, code: int | None, cases: list[tuple[str, str]]):
+    def __init__(self, code: int | None, cases: list[tuple[str, str, str]], output: str = "", began: float = 0):
         self.code = code
         self.cases = cases
-        self.passed = {name for name, ending in cases if ending == "passed"}
-        self.is_clean = code == 0 and all(ending != "failed" for _, ending in cases)
+        self.output = output
+        self.began = began
+        self.passed = {name for name, ending, _ in cases if ending == "passed"}
+        self.is_clean = code == 0 and all(ending != "failed" for _, ending, _ in cases)
 
     def ending(self) -> str:
         return "the tests do not end" if self.code is None else f"the tests exit with {self.code}"
@@ -424,10 +437,11 @@ class Baseline:
     """What two passes without faults have shown. A test that has failed in one of them is left out."""
 
     def __init__(self, first: Pass, second: Pass):
-        names = [{name for name, _ in own.cases} for own in (first, second)]
+        names = [{name for name, _, _ in own.cases} for own in (first, second)]
         words = [set(re.findall(r"[^\W_]+", " ".join(own))) for own in names]
         self.lasting_names = names[0] & names[1]
         self.lasting_words = {word for word in words[0] & words[1] if word.isalpha()}
+        self.usual_output = plain_words_of(f"{first.output} {second.output}")
 
         self.must_pass = self.count(first, "passed") & self.count(second, "passed")
         self.may_fail = self.count(first, "failed") | self.count(second, "failed")
@@ -440,7 +454,7 @@ class Baseline:
         return re.sub(r"[^\W_]+", lambda word: word[0] if word[0] in self.lasting_words else "*", name)
 
     def count(self, one: Pass, ending: str) -> Counter[str]:
-        return Counter(self.test_of(name) for name, own in one.cases if own == ending)
+        return Counter(self.test_of(name) for name, own, _ in one.cases if own == ending)
 
     def failures_in(self, one: Pass) -> dict[str, str]:
         """By test, what is wrong. The command as a whole has an empty name."""
@@ -452,6 +466,18 @@ class Baseline:
             return {"": one.ending(), **failures}
         return failures
 
+    def symptoms_of(self, one: Pass) -> set[str]:
+        """All that is new in a failed pass, word by word."""
+        failures = self.failures_in(one)
+        symptoms = set(failures.values())
+
+        for name, _, why in one.cases:
+            if self.test_of(name) in failures:
+                symptoms |= {f"{self.test_of(name)} says {word}" for word in plain_words_of(why)}
+        if "" in failures:
+            symptoms |= {f"it prints {word}" for word in plain_words_of(one.output) - self.usual_output}
+        return symptoms
+
 
 class Tests:
     """The test command. On `localhost` it reaches the published ports, and those of its service."""
@@ -462,7 +488,9 @@ class Tests:
         self.limit = limit
         self.passes = 0
         self.passes_in_a_row = 0
-        self.failed: set[str] = set()
+        self.calm_since = time.time()
+        # Of the last two passes that have failed after the faults: their tests, and their symptoms.
+        self.late_failures: deque[tuple[set[str], set[str]]] = deque(maxlen=2)
         SUITES.append(self)
 
         # With these options, pytest writes a report, and Go repeats no result from its cache.
@@ -497,7 +525,7 @@ class Tests:
         wanted = ["-type", "f", "-name", "*.xml", "-printf", r"%C@ %P\0"]
         return set(as_root("find", root, *of_kernel, *wanted, check=False).split("\0")) - {""}
 
-    def take_reports(self) -> list[tuple[str, str]]:
+    def take_reports(self) -> list[tuple[str, str, str]]:
         """Reads only what this pass has written, and deletes it, since some tools add to an old report."""
         root = self.root()
         files = self.xml_files(root)
@@ -513,15 +541,55 @@ class Tests:
     def run(self) -> Pass:
         self.forward_ports()
         self.passes += 1
+        began = time.time()
         try:
-            code = subprocess.run(self.command, capture_output=not VERBOSE, timeout=self.limit).returncode
+            done = subprocess.run(self.command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=self.limit)
         except subprocess.TimeoutExpired:
             call("docker", "restart", f"{PROJECT}-{RUNNER}")
-            code = None
-        return Pass(code, self.take_reports())
+            return Pass(None, self.take_reports(), began=began)
 
-    def learn(self, needed: str | None) -> None:
-        """Runs the tests without faults. `needed` is the test that has failed in the simulator."""
+        output = done.stdout.decode(errors="replace")
+        if VERBOSE:
+            print(output, end="")
+        return Pass(done.returncode, self.take_reports(), output, began)
+
+    def run_until(self, packets: int) -> tuple[Pass, int]:
+        """Lets so many packets with data out, and resets the connection of each later one. Returns how many went out."""
+        with_data = "OUTPUT ! -d 127.0.0.0/8 -p tcp --tcp-flags PSH PSH"
+        rules = [f"{with_data} -j REJECT --reject-with tcp-reset"]
+        if packets:
+            rules.append(f"{with_data} -m limit --limit 1/minute --limit-burst {packets} -j ACCEPT")
+
+        for rule in rules:
+            in_network(RUNNER, "iptables", "-w", "-I", *rule.split())
+        one = self.run()
+
+        # A pass that does not end has restarted its container, which has then lost the rules.
+        sent = packets
+        if one.code is not None:
+            counters = in_network(RUNNER, "iptables", "-w", "-nvxL", "OUTPUT", "1")
+            sent = min(packets, int(counters.split()[0]))
+            for rule in rules:
+                in_network(RUNNER, "iptables", "-w", "-D", *rule.split())
+
+        # Only the tests have got the resets, and a server would wait for their requests for good.
+        reset_connections(RUNNER, None)
+        return one, sent
+
+    def logged_since(self, began: float) -> set[str]:
+        """The words that the team's services have logged, each with its container."""
+        words = set()
+        for host in self.own_hosts:
+            command = ["docker", "logs", "--since", str(began), f"{PROJECT}-{host}"]
+            logged = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+            words |= {f"{host} logs {word}" for word in plain_words_of(logged.decode(errors="replace"))}
+        return words
+
+    def symptoms_of(self, one: Pass) -> set[str]:
+        return self.baseline.symptoms_of(one) | (self.logged_since(one.began) - self.usual_log)
+
+    def learn(self, needed: list[str], own_hosts: list[str]) -> None:
+        """Runs the tests without faults. `needed` are the tests that have failed in the simulator."""
         began = time.monotonic()
         first = self.run()
 
@@ -532,34 +600,38 @@ class Tests:
 
         second = self.run()
         self.baseline = Baseline(first, second)
+        self.own_hosts = own_hosts
+        self.usual_log = self.logged_since(first.began)
         if not (first.is_clean and second.is_clean) and not (self.baseline.must_pass and self.baseline.may_fail):
             worse = second if first.is_clean else first
             raise Inconclusive(f"even without a fault, {'a test fails' if worse.code == 0 else worse.ending()}")
 
-        if needed and self.baseline.test_of(needed) in self.left_out():
-            raise Inconclusive(f"even without a fault, the test `{needed}` fails")
-        if self.left_out():
-            print(f"these tests fail without any fault, so they are left out: {sorted(self.left_out())}")
-
-    def left_out(self) -> set[str]:
-        return set(self.baseline.may_fail)
-
-    def failures(self) -> dict[str, str]:
-        return self.baseline.failures_in(self.run())
+        left_out = sorted(self.baseline.may_fail)
+        if needed and all(self.baseline.test_of(test) in left_out for test in needed):
+            raise Inconclusive(f"even without a fault, the test `{needed[0]}` fails")
+        if left_out:
+            print(f"these tests fail without any fault, so they are left out: {left_out}")
 
     def use(self) -> None:
         """A pass during the faults may fail. Only the passes after the last of these count."""
         self.run()
         self.passes_in_a_row = 0
-        self.failed = set()
+        self.calm_since = time.time()
+        self.late_failures.clear()
 
     def problem(self) -> str | None:
         while self.passes_in_a_row < PASSES_IN_A_ROW:
-            if failures := self.failures():
-                self.passes_in_a_row = 0
-                self.failed.update(failures)
-                return next(iter(failures.values()))
-            self.passes_in_a_row += 1
+            one = self.run()
+            failures = self.baseline.failures_in(one)
+            if not failures:
+                self.passes_in_a_row += 1
+                continue
+
+            # A later pass may fail only because a service is in its trial restart.
+            if one.began <= self.calm_since + self.limit or not self.late_failures:
+                self.late_failures.append((set(failures), self.symptoms_of(one)))
+            self.passes_in_a_row = 0
+            return next(iter(failures.values()))
         return None
 
 
@@ -844,24 +916,80 @@ def clean_up() -> None:
         print(f"only root can remove {WORK}")
 
 
+class Control:
+    """Runs the tests without faults in new projects, and raises `Inconclusive` once they have failed in the same way.
+
+    Repeated passes can reach a limit, as one of logins. An interrupted pass can leave data behind that fails the next.
+    """
+
+    def __init__(self, prepare: Callable[[], Any], under_faults: Tests):
+        self.prepare = prepare
+        self.passes = under_faults.passes
+        self.suspects = under_faults.late_failures[-1][0]
+
+        # What only one of two passes has shown may be a fresh name.
+        symptoms = [own for _, own in under_faults.late_failures]
+        self.unexplained = set.intersection(*symptoms)
+        self.all_symptoms = set.union(*symptoms)
+
+    def begin_project(self) -> None:
+        clean_up()
+        WORK.mkdir(mode=0o700)
+        self.prepare()
+        self.tests = SUITES[-1]
+
+    def keeps_failing(self) -> bool:
+        """Runs a pass, and one more after a failure. What those show explains the same symptoms under the faults."""
+        symptoms = []
+        for _ in range(2):
+            one = self.tests.run()
+            failed = set(self.tests.baseline.failures_in(one))
+            if not failed:
+                return False
+            symptoms.append(self.tests.symptoms_of(one))
+
+        # If the same tests fail with an error that they lack under the faults, they fail for another reason.
+        if failed != self.suspects or symptoms[0] & symptoms[1] <= self.all_symptoms:
+            self.unexplained -= symptoms[0] | symptoms[1]
+        if not self.unexplained:
+            self.excuse()
+        return True
+
+    def excuse(self) -> None:
+        test = min(self.suspects)
+        subject = f"the test `{test}`" if test else "the command"
+        raise Inconclusive(f"{subject} fails in the same way without any fault; let it clean up, or raise its limit")
+
+    def spares_suspects(self, packets: int) -> bool:
+        """Interrupts a pass, and judges the next. Returns whether the suspected tests had ended before."""
+        interrupted, _ = self.tests.run_until(packets)
+        failed = set(self.tests.baseline.failures_in(interrupted))
+
+        # One leftover would hide the next.
+        if self.keeps_failing():
+            self.begin_project()
+        return not failed & self.suspects
+
+    def run(self) -> None:
+        print(f"control: {self.passes} passes of the tests without faults, and then interrupted ones")
+        self.begin_project()
+        if self.suspects <= set(self.tests.baseline.may_fail):
+            self.excuse()
+
+        _, last = self.tests.run_until(MOST_PACKETS)
+        while self.tests.passes < self.passes:
+            self.keeps_failing()
+
+        self.begin_project()
+        if last > MOST_INTERRUPTIONS:
+            last = bisect.bisect(range(last), False, key=self.spares_suspects)
+        for packets in range(max(0, last - MOST_INTERRUPTIONS), last):
+            self.spares_suspects(packets)
+
+
 def run_control(prepare: Callable[[], Any]) -> None:
-    """Tests may fail after many passes without any fault, as at a limit of logins. A new project shows that."""
-    suspects = SUITES[-1].failed
-    passes = SUITES[-1].passes
-    if not suspects:
-        return
-
-    print(f"control: {passes} passes of the tests in a new project, without faults")
-    clean_up()
-    WORK.mkdir(mode=0o700)
-    prepare()
-
-    control = SUITES[-1]
-    failed = control.left_out()
-    while not failed & suspects and control.passes < passes:
-        failed |= set(control.failures())
-    if shared := sorted(failed & suspects):
-        raise Inconclusive(f"{f'the test `{shared[0]}`' if shared[0] else 'the command'} also fails without any fault")
+    if SUITES[-1].late_failures:
+        Control(prepare, SUITES[-1]).run()
 
 
 def main(prepare: Callable[[], Callable[[], str | None]], attempts: int, control: Any = None) -> int:

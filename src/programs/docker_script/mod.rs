@@ -23,10 +23,11 @@ use stormglass_lab::__private::{Words, keep_secret, masked};
 use stormglass_lab::base::visible_line;
 
 use self::faults::Fault;
-use self::python::{Withheld, list, optional, seconds, text, texts};
+use self::python::{Withheld, list, seconds, text, texts};
 use self::symptom::Symptom;
 use crate::images::{Images, sources_of};
 use crate::scenario::{System, TEST_RUNNER};
+use crate::workload::Suspicion;
 use crate::{Outcome, Scenario};
 
 /// The second line of each script, by which the command knows a file that it may replace.
@@ -211,6 +212,11 @@ impl Writer<'_> {
         Ok(format!("{}-{}", own.service, earlier.count() + 1))
     }
 
+    fn containers_of(&self, services: &[&str]) -> Result<Vec<String>, String> {
+        let containers = self.scenario.deployment.containers.iter().filter(|own| services.contains(&&*own.service));
+        containers.map(|container| self.container(&container.host)).collect()
+    }
+
     /// Whether it is the client of a workload, for which the script itself stands.
     fn is_client(&self, host: &str) -> bool {
         host != TEST_RUNNER && self.scenario.clients_of_workloads().iter().any(|client| client == host)
@@ -274,8 +280,7 @@ impl Writer<'_> {
             lines.push("fix_subnets(project)".into());
         }
 
-        let jobs = scenario.deployment.containers.iter().filter(|own| scenario.jobs.contains(&own.service));
-        let jobs = jobs.map(|container| self.container(&container.host)).collect::<Result<Vec<_>, _>>()?;
+        let jobs = self.containers_of(&Vec::from_iter(scenario.jobs.iter().map(String::as_str)))?;
         let jobs = if jobs.is_empty() { String::new() } else { format!(", jobs={}", texts(jobs)) };
         lines.push(format!("ready = start(project, within={}{jobs})", seconds(scenario.time_to_be_ready())));
         Ok((lines, archives))
@@ -303,8 +308,9 @@ impl Writer<'_> {
 
         if let Some(tests) = &scenario.tests {
             clients.lines.push(format!("tests = {}", self.tests(tests)?));
-            let needed = symptom::failed_test(&outcome.message).filter(|name| masked(name) == *name);
-            clients.lines.push(format!("tests.learn(needed={})", optional(needed)));
+            let failed = outcome.suspicion.iter().flat_map(Suspicion::late_tests);
+            let own_hosts = self.containers_of(&scenario.own_services())?;
+            clients.lines.push(format!("tests.learn(needed={}, own_hosts={})", texts(failed), texts(own_hosts)));
 
             clients.loads.push("tests.use".into());
             clients.checks.push("tests.problem".into());
@@ -373,10 +379,7 @@ impl Writer<'_> {
     }
 
     fn stays_broken(&self, outcome: &Outcome, checks: &[String], within: Duration) -> Result<String, String> {
-        let cure = symptom::cured_by(outcome);
-        let cured = self.scenario.deployment.containers.iter().filter(|container| Some(&container.service) == cure);
-        let cured = cured.map(|container| self.container(&container.host)).collect::<Result<Vec<_>, _>>()?;
-
+        let cured = self.containers_of(outcome.cured_by.as_deref().as_slice())?;
         Ok(format!("stays_broken({}, within={}, cured_by={})", list(checks.to_vec()), seconds(within), texts(cured)))
     }
 

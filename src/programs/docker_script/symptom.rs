@@ -101,18 +101,6 @@ impl Symptom {
     }
 }
 
-/// The test that the first line of a message names.
-pub fn failed_test(message: &str) -> Option<&str> {
-    let (name, _) = message.lines().next()?.strip_prefix("the test `")?.split_once("` fails after the faults")?;
-    Some(name)
-}
-
-/// The service whose restart has ended the failure in the simulator.
-pub fn cured_by(outcome: &Outcome) -> Option<&String> {
-    let is_cured = |service: &&String| outcome.message.contains(&format!("`{service}` has stopped working until"));
-    outcome.answer.failed_services().iter().find(is_cured)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -132,7 +120,6 @@ mod tests {
     fn a_script_checks_that_tests_recover_and_not_what_they_get_during_a_fault() {
         let stuck = "the test `api.buy` fails after the faults: it is skipped";
         assert_eq!(Symptom::read(Verdict::LivenessViolation, stuck), Some(Symptom::NoRecovery));
-        assert_eq!(failed_test(stuck), Some("api.buy"));
 
         let wrong = "the test `api.login` gets a wrong answer at 5.100: expected 403, got 200";
         assert_eq!(Symptom::read(Verdict::SafetyViolation, wrong), None);

@@ -62,9 +62,7 @@ impl Play<'_> {
         self.set_diagnosing(true);
         let cured = suspects.iter().take(MOST_TRIALS).find(is_cured);
         self.set_diagnosing(false);
-        if let Some(tests) = tests {
-            tests.cured_by.replace(cured.map(|suspect| suspect.service.into()));
-        }
+        self.cured_by.replace(cured.map(|suspect| suspect.service.into()));
 
         if is_of_dependency && cured.is_none() {
             return failure.at(at);

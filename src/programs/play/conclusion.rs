@@ -100,7 +100,9 @@ impl Play<'_> {
             Outcome { log, booted: self.booted, answer, outages, ..Outcome::without_run(seed, verdict, message) };
         outcome.is_excused = is_excused;
         outcome.suspicion = self.suspicion.take();
-        outcome.observed = tests.filter(|tests| tests.is_control()).map(|tests| tests.observed());
+        outcome.cured_by = self.cured_by.take();
+        let control = tests.filter(|tests| tests.is_control());
+        outcome.observed = control.map(|tests| tests.observed(outcome.cured_by.as_deref()));
         outcome.lasting_troubles = self.lasting_troubles.take();
         outcome.is_of_dependency = self.is_failure_of_dependency(&outcome);
         outcome.is_accepted_loss =

@@ -83,6 +83,8 @@ pub struct Play<'s> {
     calm: Calm,
     /// If the team's tests have ended the run.
     suspicion: RefCell<Option<Suspicion>>,
+    /// The service whose trial restart has ended the latest failure.
+    cured_by: RefCell<Option<String>>,
     /// What has stayed wrong for the whole of `ready_within`, in this run or in an earlier one.
     lasting_troubles: RefCell<BTreeSet<String>>,
     /// The time of the deletion or the crash that has failed the run.
@@ -359,7 +361,8 @@ impl<'s> Play<'s> {
         let tests = self.stage.tests.get().filter(|tests| std::ptr::addr_eq(Rc::as_ptr(tests), Rc::as_ptr(workload)));
 
         // The report returns only for a known bug.
-        self.suspicion.replace(tests.and_then(|tests| tests.suspicion(failure.kind)));
+        self.suspicion
+            .replace(tests.and_then(|tests| tests.suspicion(failure.kind, self.cured_by.borrow().as_deref())));
         self.session.sim.report(failure);
         self.suspicion.take();
     }

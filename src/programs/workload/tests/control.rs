@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::baseline::{Admissions, Baseline};
+use super::baseline::{Admissions, Baseline, WHOLE_COMMAND};
 use super::calls::{Call, Request};
 use super::standing::Pass;
 use super::words::Vocabulary;
@@ -236,6 +236,14 @@ pub struct Excuses {
 }
 
 impl Suspicion {
+    /// The named tests that keep failing after the faults.
+    pub fn late_tests(&self) -> Vec<&String> {
+        match &self.charge {
+            Charge::Late(symptoms) => symptoms.tests.iter().filter(|test| *test != WHOLE_COMMAND).collect(),
+            Charge::WrongAnswers(_) => Vec::new(),
+        }
+    }
+
     /// Adds what these controls excuse. Returns whether that covers the failure which the run has reported.
     pub fn excuse(&self, controls: &[Observed], excuses: &mut Excuses) -> bool {
         match &self.charge {

@@ -63,8 +63,6 @@ pub struct Tests {
     /// Of one pass.
     time_limit: Cell<Duration>,
     passes: OnceCell<Passes>,
-    /// The service whose trial restart has cured the failure.
-    pub cured_by: RefCell<Option<String>>,
     /// Why the run proves nothing, if its failure also shows without its faults.
     pub excuse: RefCell<Option<String>>,
 }
@@ -96,7 +94,6 @@ impl Tests {
             baseline: RefCell::default(),
             time_limit: Cell::default(),
             passes: OnceCell::new(),
-            cured_by: RefCell::default(),
             excuse: RefCell::default(),
         }
     }
@@ -130,7 +127,8 @@ impl Tests {
     }
 
     /// How the suite keeps failing, and the place of the pass from which on it has failed so.
-    fn symptoms(&self) -> Option<(Symptoms, usize)> {
+    /// `cured_by` is the service whose trial restart has ended that.
+    fn symptoms(&self, cured_by: Option<&str>) -> Option<(Symptoms, usize)> {
         let (last_place, last) = self.late_pass()?;
         let passes = self.passes.get()?;
         let (_, terms) = passes.verdict.get()?;
@@ -148,14 +146,14 @@ impl Tests {
         let alike = earlier.iter().take_while(|earlier| symptoms.lasting.is_subset(earlier)).count();
 
         // What a restart cures is in the memory of a service. A control must show that too.
-        if let Some(service) = &*self.cured_by.borrow() {
+        if let Some(service) = cured_by {
             symptoms.add(format!("the restart of {service} cures it"));
         }
         Some((symptoms, last_place - alike))
     }
 
     /// What it has shown as a control.
-    pub fn observed(&self) -> Observed {
+    pub fn observed(&self, cured_by: Option<&str>) -> Observed {
         let Some(passes) = self.passes.get() else { return Observed::default() };
         let summary_of = |pass: &Pass| ControlPass {
             failed_tests: tests_of(&pass.failures),
@@ -163,11 +161,11 @@ impl Tests {
         };
 
         let passes = passes.all.borrow().iter().map(summary_of).collect();
-        Observed { passes, symptoms: self.symptoms().map(|(symptoms, _)| symptoms) }
+        Observed { passes, symptoms: self.symptoms(cured_by).map(|(symptoms, _)| symptoms) }
     }
 
     /// The control for a failure of this kind, which [`Workload::conclude`] has returned.
-    pub fn suspicion(&self, kind: FailureKind) -> Option<Suspicion> {
+    pub fn suspicion(&self, kind: FailureKind, cured_by: Option<&str>) -> Option<Suspicion> {
         let passes = self.passes.get()?;
         let all = passes.all.borrow();
         let repeat = |count: usize, wrong_answers: &BTreeSet<WrongAnswer>| {
@@ -187,7 +185,7 @@ impl Tests {
         }
 
         // From that pass on, the errors are the failure itself. The control must come to them without any help.
-        let (symptoms, first) = self.symptoms()?;
+        let (symptoms, first) = self.symptoms(cured_by)?;
         let (_, terms) = passes.verdict.get()?;
         let (_, last) = self.late_pass()?;
         let [from, deadline, end] = [all[first].results.began, terms.deadline, last.results.began]
