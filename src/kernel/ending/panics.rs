@@ -178,7 +178,8 @@ fn runtime_of(line: &str) -> Option<Runtime> {
     } else if line.contains(".rb:") && line.contains(":in ") && line.ends_with(')') && !line.starts_with('\t') {
         Some(Runtime::Ruby)
     } else {
-        line.split([':', ' ']).next().is_some_and(is_type).then_some(Runtime::MaybeNode)
+        // Node puts an error without a stack into brackets.
+        line.trim_start_matches('[').split([':', ' ']).next().is_some_and(is_type).then_some(Runtime::MaybeNode)
     }
 }
 
@@ -362,9 +363,10 @@ impl Report {
 
     /// The last cause is where it began. Node's `fetch` wraps each error of the network in a `TypeError`.
     fn read_exception(&self) -> (String, Option<String>, EndCause) {
-        let is_cause = |line: &String| line.starts_with("Caused by: ") || line.trim_start().starts_with("[cause]: ");
+        let may_wrap = self.lines[0].trim_start_matches('[').starts_with("TypeError: ");
+        let is_cause = |line: &String| line.starts_with("Caused by: ") || may_wrap && line.starts_with("  [cause]: ");
         let origin = self.lines.iter().rposition(is_cause).unwrap_or(0);
-        let message = self.lines[origin].trim_start();
+        let message = self.lines[origin].trim_start_matches("  [cause]: ").trim_start_matches('[');
 
         let is_of_program = |line: &&String| !has_any(line, &["at java.", "at jdk.", "at sun.", "node:", "at System."]);
         let frames =
@@ -435,13 +437,14 @@ mod tests {
                 "TypeError: x is undefined\n    at get (/app/a.js:3:9)\n\nNode.js v20.1.0",
                 "RuntimeError TypeError at /app/a.js:3",
             ),
+            ("[TypeError: fetch failed] {\n  [cause]: Error: connect ECONNREFUSED\n}\nNode.js v26.1.0", "Deliberate"),
             (
-                "TypeError: fetch failed\n    at f (/app/a.js:3:9) {\n  [cause]: Error: connect ECONNREFUSED\n}\n\nNode.js v26.1.0",
-                "Deliberate",
+                "[TypeError: Failed to parse URL] {\n  [cause]: TypeError: Invalid URL\n      at g (/app/b.js:7:1)\n}\nNode.js v26.1.0",
+                "RuntimeError TypeError at /app/b.js:7",
             ),
             (
-                "Error: no cart\n    at f (/app/a.js:3:9) {\n  [cause]: TypeError: x is null\n      at g (/app/b.js:7:1)\n}\n\nNode.js v26.1.0",
-                "RuntimeError TypeError at /app/b.js:7",
+                "AssertionError: no\n    at f (/app/a.js:3:9) {\n  [cause]: Error: connect ECONNREFUSED\n}\nNode.js v26.1.0",
+                "Panic AssertionError at /app/a.js:3",
             ),
             ("TypeError: logged, and survived", "none"),
             ("a.rb:3:in `get': undefined method `x' for nil (NoMethodError)", "RuntimeError NoMethodError at a.rb:3"),
