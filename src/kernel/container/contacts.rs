@@ -54,19 +54,6 @@ pub enum Call {
     Slow(Period),
 }
 
-impl Call {
-    pub(super) fn later_by(self, time: Duration) -> Self {
-        let later = |period: Period| Period { from: period.from + time, until: period.until + time };
-
-        match self {
-            Self::Heard(at) => Self::Heard(at + time),
-            Self::Listened(at) => Self::Listened(at + time),
-            Self::Failed(period) => Self::Failed(later(period)),
-            Self::Slow(period) => Self::Slow(later(period)),
-        }
-    }
-}
-
 /// A connection or a lookup.
 pub struct Contact {
     pub process: ProcessId,

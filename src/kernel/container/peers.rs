@@ -192,7 +192,7 @@ impl Outages {
                     Call::Heard(time) | Call::Listened(time) => now <= time + EXITS_AFTER_ANSWER,
                     Call::Failed(period) | Call::Slow(period) => now <= period.until + EXITS_AFTER_FAILURE,
                 };
-                if is_soon && inquiry.has_met_fault(&host, &contact.peer, call, &mut BTreeSet::new()) {
+                if is_soon && inquiry.has_met_fault(&host, &contact.peer, call, RECOVERS_WITHIN, &mut BTreeSet::new()) {
                     return true;
                 }
             }
@@ -210,14 +210,23 @@ struct Inquiry<'i> {
 }
 
 impl Inquiry<'_> {
-    /// `asked` has the hosts whose own calls have been looked at.
-    fn has_met_fault(&self, caller: &str, peer: &Peer, call: Call, asked: &mut BTreeSet<String>) -> bool {
+    /// An outage counts for `aftermath` after its end. `asked` has the hosts whose own calls have been looked at.
+    fn has_met_fault(
+        &self,
+        caller: &str,
+        peer: &Peer,
+        call: Call,
+        aftermath: Duration,
+        asked: &mut BTreeSet<String>,
+    ) -> bool {
         let peers = (self.resolver)(caller, peer);
         let mut others = peers.iter().filter(|peer| *peer != caller);
-        others.any(|peer| self.was_kept_away(caller, peer, call) || self.was_in_trouble(peer, call, asked))
+        others.any(|peer| {
+            self.was_kept_away(caller, peer, call, aftermath) || self.was_in_trouble(peer, call, aftermath, asked)
+        })
     }
 
-    fn was_kept_away(&self, caller: &str, peer: &str, call: Call) -> bool {
+    fn was_kept_away(&self, caller: &str, peer: &str, call: Call, aftermath: Duration) -> bool {
         let Outages { hosts, links } = self.outages;
         let Some(peer) = hosts.get(peer) else { return false };
         let caller = hosts.get(caller);
@@ -225,7 +234,7 @@ impl Inquiry<'_> {
         let link = ids.and_then(|((_, own), (_, other))| links.get(&(own, other)));
 
         // An event loop also listens on its idle connections, so silence explains an exit only while the fault lasts.
-        let aftermath = if matches!(call, Call::Listened(_)) { READ_EVERY } else { RECOVERS_WITHIN };
+        let aftermath = if matches!(call, Call::Listened(_)) { READ_EVERY } else { aftermath };
         let mut outages = [&peer.down].into_iter().chain(link.map(|link| &link.cuts.periods));
         if outages.any(|outage| outage.meet(period_of(call), aftermath)) {
             return true;
@@ -243,7 +252,7 @@ impl Inquiry<'_> {
     }
 
     /// A peer answers late or with an error if a call of its own has met a fault at about that time.
-    fn was_in_trouble(&self, peer: &str, call: Call, asked: &mut BTreeSet<String>) -> bool {
+    fn was_in_trouble(&self, peer: &str, call: Call, aftermath: Duration, asked: &mut BTreeSet<String>) -> bool {
         let Some((id, _)) = self.outages.hosts.get(peer).and_then(|host| host.ids) else { return false };
         if !asked.insert(peer.into()) {
             return false;
@@ -254,10 +263,10 @@ impl Inquiry<'_> {
             for own in contact.calls(self.now) {
                 let (Call::Failed(inner) | Call::Slow(inner)) = own else { continue };
 
-                // A circuit breaker passes an earlier failure on. That must not add to the aftermath of the fault.
+                // A circuit breaker passes an earlier failure on. Its age counts towards the aftermath of the fault.
                 let age = outer.from.saturating_sub(inner.until);
-                let is_near = inner.from <= outer.until && age <= RECOVERS_WITHIN;
-                if is_near && self.has_met_fault(peer, &contact.peer, own.later_by(age), asked) {
+                let is_near = inner.from <= outer.until && age <= aftermath;
+                if is_near && self.has_met_fault(peer, &contact.peer, own, aftermath - age, asked) {
                     return true;
                 }
             }

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, SocketAddrV4};
 use std::time::Duration;
 
 use super::address::{covers, is_wildcard, overlap};
-use super::conn::Phase;
+use super::conn::{Holder, Phase};
 use super::handshake::Listener;
 use super::hosts::Host;
 use super::slab::{Slab, SlabKey};
@@ -96,10 +96,10 @@ impl SocketDetails<'_> {
         conn.end[side].phase == Phase::Up && input.readable() == 0 && !input.fin_delivered()
     }
 
-    /// Whether both ends are open, and each has got all that the other has written. Only a judge may know that.
+    /// Whether a program has each end open, and each has got all that the other has written. Only a judge may know that.
     pub fn is_intact(&mut self, stream: SocketKey) -> bool {
         let Some((conn, _)) = self.0.held(stream) else { return false };
-        let are_ends_up = conn.end.iter().all(|end| end.phase == Phase::Up);
+        let are_ends_up = conn.end.iter().all(|end| end.phase == Phase::Up && matches!(end.holder, Holder::Program(_)));
         are_ends_up && conn.flow.iter().all(|flow| !flow.fin && flow.delivered == flow.written)
     }
 
