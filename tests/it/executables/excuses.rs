@@ -117,6 +117,7 @@ fn a_peer_passes_a_fault_on_only_if_its_own_call_has_just_met_it() {
         (exits_anyway(4), "true", 15),
         (exits_anyway(4), "busybox nc app 80 </dev/null", 15),
         (exits_anyway(25), ASK_DB, 15),
+        (format!("{ASK_FRONT}; sleep 6; busybox nc front 80 </dev/null; exit 3"), ASK_DB, 15),
     ] {
         chain(&app, front_asks, SERVER, KILL_DB).exits(code, "run s.yaml");
     }
@@ -161,12 +162,24 @@ fn a_connection_that_has_survived_a_fault_explains_no_later_exit() {
 
 #[cfg_attr(feature = "all-tests", test)]
 fn a_child_that_crashes_with_its_peer_must_start_again() {
-    let worker = format!(
-        "sh -c 'until {ASK_DB}; do sleep 1; done; while {ASK_DB}; do sleep 0.5; done; echo panic: closed >&2; exit 2'"
-    );
+    let worker = |last_words: &str, rounds: u32| {
+        format!(
+            "sh -c 'for round in $$(seq {rounds}); do {ASK_DB} || {{ printf \"{last_words}\" >&2; exit 2; }}; sleep 1; done'"
+        )
+    };
+    let panics = worker("panic: closed\\n", 999);
+    let raises = worker("Exception in thread \\\"main\\\" java.net.ConnectException\\n", 999);
+    let respawns = |worker: &str| format!("while true; do {worker} || true; sleep 4; done");
 
-    for (app, code) in [(format!("while true; do {worker} || true; done"), 0), (format!("{worker} & sleep 999"), 15)] {
-        assert_has(&chain(&app, "true", SERVER, KILL_DB).exits(code, "run s.yaml"), &["panic"]);
+    for (app, code) in [
+        (respawns(&panics), 0),
+        (respawns(&raises), 0),
+        (format!("while true; do {} || true; sleep 35; done", worker("panic: closed\\n", 4)), 0),
+        (format!("{panics} & sleep 999"), 15),
+        (format!("{raises} & sleep 999"), 15),
+        (format!("{panics} & {}", respawns(&worker("panic: closed\\n", 998))), 15),
+    ] {
+        chain(&app, "true", SERVER, KILL_DB).exits(code, "run s.yaml");
     }
 }
 

@@ -3,7 +3,7 @@
 //! The place is the innermost frame of the program's own code. A crash in `memcpy` or `abort` belongs to the caller.
 
 use gimli::{BaseAddresses, CfaRule, EhFrame, LittleEndian, RegisterRule, UnwindContext, UnwindSection, X86_64};
-use stormglass_lab::__private::{EndCause, Ended, Excuse};
+use stormglass_lab::__private::{EndCause, Ended, Excuse, ProcessEnd};
 
 use crate::Exit;
 use crate::ending::{
@@ -110,6 +110,10 @@ impl Process {
         let is_crash = if is_hook { is_crash_of_hook(&end) } else { is_crash_of_child(&end, has_trapped) };
         if !is_crash {
             if capture.child_crashes == ChildCrashes::Fail && end.cause == EndCause::Deliberate {
+                // An uncaught error of the network is no crash, but a worker that has died of it is missing.
+                if end.panic.is_some() && self.kernel.has_child_lost_peer(self.owner, &end) {
+                    self.expect_successor(&ProcessEnd { child_program: Some(self.program_name()), ..end.clone() });
+                }
                 self.note_failure_of_child(end);
             }
             return;

@@ -78,18 +78,26 @@ struct Departed {
     end: ProcessEnd,
 }
 
-impl Departed {
-    fn is_missing(&self) -> bool {
-        let Some(root) = living(&self.root) else { return false };
+/// Those that have no successor in their container. A process is the successor of only one.
+fn never_replaced(mut departed: Vec<Departed>) -> Vec<Departed> {
+    departed.retain(|own| living(&own.root).is_some());
+    let kernel = departed.iter().find_map(|own| living(&own.root)).map(|root| root.kernel.clone());
+
+    for process in kernel.iter().flat_map(|kernel| kernel.executables.living()) {
+        let command = process.command();
+        let is_alike = |own: &Departed| {
+            let Command { host, program, args_of_parent, .. } = &own.command;
+            let has_same_role = *program == command.program && *args_of_parent == command.args_of_parent;
+            process.id > own.latest_id && *host == command.host && has_same_role
+        };
 
         // The arguments of a worker may have its number, or that of a descriptor.
-        let is_successor = |process: &Rc<Process>| {
-            let Command { host, program, args_of_parent, .. } = process.command();
-            let is_alike = program == self.command.program && args_of_parent == self.command.args_of_parent;
-            process.id > self.latest_id && host == self.command.host && is_alike
-        };
-        !root.kernel.executables.living().iter().any(is_successor)
+        let same = departed.iter().position(|own| is_alike(own) && own.command == command);
+        if let Some(place) = same.or_else(|| departed.iter().position(is_alike)) {
+            departed.remove(place);
+        }
     }
+    departed
 }
 
 #[derive(Default)]
@@ -101,7 +109,7 @@ pub struct Supervised {
 impl Supervised {
     /// Call it at the end of the run.
     pub fn check(&self, reporter: &Reporter, now: SimTime) {
-        for Departed { command, at, end, .. } in self.departed.take().into_iter().filter(Departed::is_missing) {
+        for Departed { command, at, end, .. } in never_replaced(self.departed.take()) {
             let evidence = Evidence::End(Box::new(end));
             reporter.report_failure(Failure::on(&command.host, FailureKind::Crash, evidence).at(at));
         }
@@ -166,6 +174,9 @@ impl Process {
     }
 
     pub(super) fn note_success_of_child(&self) {
+        // A job that runs periodically has come back.
+        self.kernel.supervised.departed.borrow_mut().retain(|own| own.command != self.command());
+
         if let Some(starts) = self.kernel.supervised.starts.borrow_mut().get_mut(&self.command()) {
             starts.failures.clear();
         }
