@@ -115,11 +115,13 @@ impl Process {
         if let Some((fixed, range)) = description.object_as::<FixedFile>().zip(placed) {
             require(!shared || protection & PROT_WRITE == 0, libc::EACCES)?;
 
-            let mut data = fixed.data.clone();
-            if protection & libc::PROT_EXEC != 0 && path.is_some_and(random_device::is_its_library) {
-                data = random_device::without_vendors(&data, offset..offset + range.len())?;
+            memory.map_private(range, protection, Some((&fixed.data, offset as u64)), path)?;
+            let has_random_device =
+                protection & libc::PROT_EXEC != 0 && path.is_some_and(random_device::is_its_library);
+            if let Some(space) = memory.space.as_ref().filter(|_| has_random_device) {
+                random_device::hide_vendors(space, &fixed.data, offset, range, protection)?;
             }
-            return memory.map_private(range, protection, Some((&data, offset as u64)), path).map(|()| range.start);
+            return Ok(range.start);
         }
 
         let file: &File = description.object_as().ok_or(Errno(libc::ENODEV))?;

@@ -4,30 +4,41 @@
 //! The library uses those instructions only if `cpuid` names Intel or AMD. So its code gets other names to compare
 //! with, and it then asks the kernel.
 
-use std::io;
-use std::ops::Range;
+use memchr::memmem;
 
 use crate::image::Opened;
+use crate::linux::Result;
+use crate::real::{Mapping, Space};
 
 /// What `cpuid` returns in `ebx` for those two vendors.
 const VENDORS: [&[u8; 4]; 2] = [b"Genu", b"Auth"];
 const NO_VENDOR: &[u8; 4] = b"None";
+/// The bytes of an instruction that compares with one. The pieces that are read overlap, so that none is cut.
+const COMPARISON: usize = 6;
+const PIECE: usize = 64 << 10;
 
 pub fn is_its_library(path: &str) -> bool {
     path.rsplit('/').next().is_some_and(|name| name.starts_with("libstdc++.so"))
 }
 
-/// A copy of the library, whose `code` knows no vendor.
-pub fn without_vendors(library: &Opened, code: Range<usize>) -> io::Result<Opened> {
-    let mut bytes = library.bytes(0, library.len())?;
+/// Changes a private mapping of the library's code, which begins at this offset of its file. That copies only the pages
+/// that name a vendor, and a health check may load the library every second.
+pub fn hide_vendors(space: &Space, library: &Opened, offset: usize, code: Mapping, protection: i32) -> Result<()> {
+    let protect =
+        |protection: i32| space.call(libc::SYS_mprotect, [code.start, code.len(), protection as usize, 0, 0, 0]);
+    protect(protection | libc::PROT_WRITE)?;
 
-    for start in code {
-        // This is `cmp` of a 32-bit register with a constant.
-        if let Some([0x81, 0xf8..=0xff, constant @ ..]) = bytes.get_mut(start..start + 6)
-            && VENDORS.iter().any(|vendor| *constant == **vendor)
-        {
-            constant.copy_from_slice(NO_VENDOR);
+    let mut buffer = vec![0; PIECE + COMPARISON - 1];
+    for start in (0..code.len()).step_by(PIECE) {
+        let len = library.read_at((offset + start) as u64, &mut buffer)?.min(code.len() - start);
+        let bytes = &buffer[..len];
+
+        for place in VENDORS.iter().flat_map(|vendor| memmem::find_iter(bytes, vendor)) {
+            // This is `cmp` of a 32-bit register with a constant.
+            if let [.., 0x81, 0xf8..=0xff] = bytes[..place] {
+                space.poke(code.start + start + place, NO_VENDOR)?;
+            }
         }
     }
-    Ok(Opened::Memory(bytes.into()))
+    protect(protection).map(drop)
 }
