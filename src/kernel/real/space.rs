@@ -39,6 +39,7 @@ pub mod register {
     pub const RDI: usize = 8;
     pub const RSI: usize = 9;
     pub const RBP: usize = 10;
+    pub const RBX: usize = 11;
     pub const RDX: usize = 12;
     pub const RAX: usize = 13;
     pub const RSP: usize = 15;

@@ -13,13 +13,14 @@ use stormglass_lab::base::seed::mix;
 use crate::linux::Result;
 use crate::linux::memory::{Memory, PAGE};
 use crate::linux::process::Process;
-use crate::real::register::{FLAGS, RIP, RSP};
+use crate::real::register::{FLAGS, RBP, RBX, RIP, RSP};
 use crate::real::{Answered, Context, Space, Start, Turn};
 
 const TRAP_FLAG: u64 = 1 << 8;
 const TICKS_PER_SECOND: u64 = 50;
-/// A cycle is looked for after so many ticks, and again each time that they have doubled.
-const FIRST_PROBE: u64 = 2;
+/// A cycle is looked for once two ticks have found the same frame, or else after so many ticks. It is looked for again
+/// each time that the ticks have doubled.
+const LATEST_FIRST_PROBE: u64 = 16;
 /// The longest cycle, in instructions.
 const LONGEST: usize = 500;
 /// A turn of so many ticks gets a cut, or one of a fifth of a higher `spin_limit`. Real work seldom takes that long.
@@ -256,10 +257,19 @@ impl Process {
             return Ok(Stop::Pause(FIRST_PAUSE * (1 << round)));
         }
         let limit = u64::from(self.settings.spin_limit) * TICKS_PER_SECOND;
-        let mut until = FIRST_PROBE;
+        let mut until = 1;
+        let mut frames = Vec::new();
         while cpu.run(until)? {
             // A probe must end at the next call.
             cpu.space.shortcuts().withdraw();
+
+            // Stepping is slow, and most real work is in another function at each tick.
+            let frame = [RSP, RBP, RBX].map(|register| cpu.context.registers[register]);
+            if until < LATEST_FIRST_PROBE && !frames.contains(&frame) {
+                frames.push(frame);
+                until += 1;
+                continue;
+            }
 
             // Only another thread, process or timer can end a loop.
             let has_company = self.has_rivals() || self.exe().timers.any();
