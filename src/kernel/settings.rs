@@ -11,6 +11,7 @@ use stormglass_lab::sim::mistake;
 use crate::Image;
 use crate::container::{Capabilities, Container};
 use crate::ending::{ChildCrashes, LastWords};
+use crate::linux::Suspension;
 
 /// The `sysctls` of a container that change what the kernel does, by their paths below `/proc/sys`.
 pub const TCP_SYSCTLS: [&str; 5] = [
@@ -65,6 +66,8 @@ pub struct Settings {
     /// What it gets when the world asks it to end.
     pub stop_signal: i32,
     pub capture: Option<Rc<Capture>>,
+    /// It takes a copy of the process and its descendants, just before one of them first uses the network.
+    pub suspension: Option<Rc<Suspension>>,
 }
 
 /// What a process has as its standard input.
@@ -116,6 +119,7 @@ impl Default for Settings {
             is_under_init: false,
             stop_signal: libc::SIGTERM,
             capture: None,
+            suspension: None,
         }
     }
 }

@@ -19,6 +19,19 @@ pub type MountList = ();
 pub const ANTITHESIS_LIBRARY: &[u8] = &[];
 pub const STOP_FAULTS_PROGRAM: &[u8] = &[];
 
+#[derive(Default)]
+pub struct Suspension(());
+
+impl Suspension {
+    pub const fn has_command(&self) -> bool {
+        false
+    }
+
+    pub const fn offset_in(&self, _: &str) -> Option<u64> {
+        None
+    }
+}
+
 pub struct TimeStampTrap;
 
 impl TimeStampTrap {
@@ -120,6 +133,10 @@ impl Kernel {
 
     #[expect(clippy::disallowed_types, reason = "the input is a real pipe")]
     pub fn serve_copies(&self, _: impl Iterator<Item = String>, _: impl std::io::Write) -> std::fs::File {
+        match self.never {}
+    }
+
+    pub async fn resume(self: Rc<Self>, _: Rc<Suspension>, _: Settings) -> Exit {
         match self.never {}
     }
 

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
+use super::copies::Copies;
 use super::fs::FuseDevice;
 use super::output::Output;
 use super::process::Process;
@@ -73,6 +74,11 @@ pub trait Object: Any {
     fn mode(&self) -> u32 {
         0o600
     }
+
+    /// An object of its own in the same state, for the process `into`. None if that state lies outside of its family.
+    fn copy(&self, _into: &Process, _copies: &mut Copies) -> Option<Box<dyn Object>> {
+        None
+    }
 }
 
 /// Who may open a pipe again, as through `/dev/stdout`.
@@ -118,6 +124,26 @@ impl Description {
     }
 }
 
+impl Description {
+    /// A file is not copied. The copies of a family run one at a time, so they share it, and each rewinds it.
+    pub fn copy(self: &Rc<Self>, into: &Process, copies: &mut Copies) -> Option<Rc<Self>> {
+        if let Some(file) = self.lockable() {
+            return (!file.is_locked()).then(|| self.clone());
+        }
+
+        copies.once(&**self, |copies| {
+            Some(Rc::new(Self {
+                object: self.object.copy(into, copies)?,
+                flags: self.flags.clone(),
+                path: self.path.clone(),
+                inode: self.inode,
+                access: self.access.clone(),
+                signal_owner: self.signal_owner.clone(),
+            }))
+        })
+    }
+}
+
 /// The descriptors of a process, each with its `FD_CLOEXEC`.
 #[derive(Clone)]
 pub struct Table {
@@ -153,6 +179,15 @@ impl Table {
             table.open.borrow_mut().insert(fd, (description, false));
         }
         table
+    }
+
+    /// None if one of its descriptions cannot be copied.
+    pub fn copy(&self, into: &Process, copies: &mut Copies) -> Option<Self> {
+        let table = self.clone();
+        for (description, _) in table.open.borrow_mut().values_mut() {
+            *description = description.copy(into, copies)?;
+        }
+        Some(table)
     }
 
     pub fn next_inode(&self) -> u32 {
@@ -277,6 +312,10 @@ impl Object for Device {
 
     fn mode(&self) -> u32 {
         0o666 | if matches!(self, Self::Report(_)) { libc::S_IFREG } else { libc::S_IFCHR }
+    }
+
+    fn copy(&self, _: &Process, _: &mut Copies) -> Option<Box<dyn Object>> {
+        Some(Box::new(*self))
     }
 }
 

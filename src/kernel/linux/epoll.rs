@@ -13,6 +13,7 @@ use std::time::Duration;
 use libc::{EPOLLERR, EPOLLET, EPOLLHUP, EPOLLIN, EPOLLONESHOT};
 use stormglass_lab::base::lock;
 
+use super::copies::Copies;
 use super::descriptor::{Description, LIMIT, Object};
 use super::fs::{Directory, File, FixedFile};
 use super::pipe::when;
@@ -109,6 +110,25 @@ impl Object for Epoll {
         self.changed.waiters.add(waker);
         let (keys, entries) = (lock(&self.changed.keys).clone(), self.entries.borrow());
         when(keys.iter().filter_map(|key| entries.get(key)).any(|entry| entry.events() != 0), EPOLLIN)
+    }
+
+    /// An edge that has been reported comes once more, which any program must expect.
+    fn copy(&self, into: &Process, copies: &mut Copies) -> Option<Box<dyn Object>> {
+        let copy = Self::default();
+
+        for ((fd, _), original) in self.entries.borrow().iter() {
+            let Some(watched) = original.description.upgrade() else { continue };
+            let watched = watched.copy(into, copies)?;
+
+            let key = (*fd, Rc::as_ptr(&watched).addr());
+            let waker = Waker::from(Arc::new(Mark(key, copy.changed.clone())));
+            waker.wake_by_ref();
+
+            let interest = original.interest.clone();
+            let entry = Entry { description: Rc::downgrade(&watched), interest, data: original.data, waker };
+            copy.entries.borrow_mut().insert(key, entry);
+        }
+        Some(Box::new(copy))
     }
 }
 

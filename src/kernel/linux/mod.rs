@@ -3,6 +3,7 @@
 //! It follows Linux on x86-64. What it lacks never reaches the machine; `gaps.rs` says what happens then.
 
 mod calls;
+mod copies;
 mod credentials;
 mod descriptor;
 mod epoll;
@@ -39,6 +40,7 @@ use stormglass_lab::world::disk::Disks;
 use stormglass_lab::world::engine::World;
 
 pub use self::Error::{Absent, Errno, Unsupported};
+pub use self::exe::Suspension;
 pub use self::fs::MountList;
 pub use self::process::{Body, Process, Program};
 pub use self::socket::encode_address;

@@ -8,6 +8,7 @@ use stormglass_lab::__private::masked;
 use stormglass_lab::base::{HostId, lock};
 use stormglass_lab::trace::Kind;
 
+use super::copies::Copies;
 use super::descriptor::{Description, Object};
 use super::process::Process;
 use super::{Errno, Kernel, Result};
@@ -24,6 +25,10 @@ pub enum Output {
 }
 
 impl Object for Output {
+    fn copy(&self, _: &Process, _: &mut Copies) -> Option<Box<dyn Object>> {
+        Some(Box::new(*self))
+    }
+
     fn read(&self, _: &Process, _: &mut [u8]) -> Result {
         Err(Errno(libc::EBADF))
     }

@@ -9,6 +9,7 @@ use std::task::Waker;
 use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT};
 use stormglass_lab::world::disk::FileId;
 
+use super::copies::Copies;
 use super::descriptor::{Access, Description, Object};
 use super::process::Process;
 use super::wait::WaitQueue;
@@ -40,6 +41,13 @@ impl Channel {
             readers,
             writers,
         })
+    }
+
+    pub fn take_state_of(&self, original: &Self) {
+        self.bytes.replace(original.bytes.borrow().clone());
+        self.capacity.set(original.capacity.get());
+        self.reader_gone.set(original.reader_gone.get());
+        self.writer_gone.set(original.writer_gone.get());
     }
 
     pub fn len(&self) -> usize {
@@ -215,6 +223,27 @@ impl Object for PipeEnd {
     fn mode(&self) -> u32 {
         libc::S_IFIFO | 0o600
     }
+
+    fn copy(&self, _: &Process, copies: &mut Copies) -> Option<Box<dyn Object>> {
+        let pipe = copies.once(&*self.pipe, |_| {
+            let pipe = Pipe::new(self.pipe.inode);
+            pipe.channel.take_state_of(&self.pipe.channel);
+
+            // A reader must see the hang-up of a writer that has gone before the copy.
+            let [_, writers] = &self.pipe.sides;
+            pipe.sides[1].ever_opened.set(writers.ever_opened.get() - u64::from(writers.open.get()));
+            Some(pipe)
+        })?;
+
+        let flags = match (self.reads, self.writes) {
+            (true, true) => libc::O_RDWR,
+            (true, false) => libc::O_RDONLY,
+            (false, _) => libc::O_WRONLY,
+        };
+        let mut end = pipe.open(flags);
+        end.earlier_writers = self.earlier_writers;
+        Some(Box::new(end))
+    }
 }
 
 struct EventFd {
@@ -245,6 +274,10 @@ impl Object for EventFd {
         self.count.set(self.count.get().checked_add(added).filter(|sum| *sum != u64::MAX).ok_or(AGAIN)?);
         self.queue.wake();
         Ok(8)
+    }
+
+    fn copy(&self, _: &Process, _: &mut Copies) -> Option<Box<dyn Object>> {
+        Some(Box::new(Self { count: self.count.clone(), semaphore: self.semaphore, queue: WaitQueue::default() }))
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::task::Waker;
 
+use super::copies::Copies;
 use super::descriptor::{Description, Object};
 use super::output::Output;
 use super::{AGAIN, Errno, Process, Result};
@@ -20,6 +21,10 @@ const CHARACTERS: [u8; 20] = [0, 3, 28, 127, 21, 4, 0, 1, 0, 17, 19, 26, 0, 18, 
 pub struct IdleInput(pub Input);
 
 impl Object for IdleInput {
+    fn copy(&self, _: &Process, _: &mut Copies) -> Option<Box<dyn Object>> {
+        Some(Box::new(Self(self.0)))
+    }
+
     fn events(&self, _: &Waker) -> i32 {
         libc::EPOLLOUT
     }

@@ -46,6 +46,17 @@ pub struct Family {
     change: Cell<Option<Info>>,
 }
 
+impl Family {
+    /// All that a process has set itself, for its copy.
+    pub(super) fn take_settings_of(&self, original: &Self) {
+        self.group.set(original.group.get());
+        self.session.set(original.session.get());
+        self.parent_death_signal.set(original.parent_death_signal.get());
+        self.exit_signal.set(original.exit_signal.get());
+        self.is_subreaper.set(original.is_subreaper.get());
+    }
+}
+
 fn texts(list: Ptr) -> Result<Vec<Vec<u8>>> {
     let (mut texts, mut size) = (Vec::new(), 0);
     while let Some(text) =
@@ -381,6 +392,10 @@ impl Process {
             ..0 => other.family().group.get() == number.unsigned_abs(),
             _ => other.pid == number as u32,
         }
+    }
+
+    pub(super) fn has_zombies(&self) -> bool {
+        self.family().children.borrow().iter().any(|child| child.has_ended())
     }
 
     pub(super) fn has_ended_child(&self, pid: i32) -> bool {

@@ -13,6 +13,7 @@ mod signal;
 mod spin;
 mod stopping;
 mod supervised;
+mod suspension;
 mod thread;
 mod timers;
 
@@ -30,9 +31,11 @@ use self::family::Family;
 use self::signal::Signals;
 use self::stopping::Stopping;
 pub use self::supervised::Supervised;
+pub use self::suspension::Suspension;
 use self::thread::{AtStop, Thread};
 use self::timers::Timers;
 use super::descriptor::Description;
+use super::memory::Memory;
 use super::process::{Body, Process};
 use super::{Errno, Kernel};
 use crate::inspect::EndedProcess;
@@ -54,6 +57,8 @@ pub struct Executables {
     memory_checked: Cell<u64>,
     /// The one that is being served.
     current: RefCell<Weak<Process>>,
+    /// The memories of the suspended commands.
+    suspended: RefCell<Vec<Weak<Memory>>>,
     remains: core_file::Remains,
     ended: RefCell<BTreeMap<HostId, Vec<EndedProcess>>>,
 }
@@ -66,6 +71,7 @@ impl Executables {
             turns: Cell::new(0),
             memory_checked: Cell::new(0),
             current: RefCell::default(),
+            suspended: RefCell::default(),
             remains: core_file::Remains::default(),
             ended: RefCell::default(),
         }
@@ -142,29 +148,26 @@ impl Kernel {
 
             real::spawn(&*self.world, "signal", stopping.relay(Rc::downgrade(&process)));
         }
-        let exit = process.wait().await;
+        (process.run_to_end().await, stopping.end())
+    }
 
-        // So that two runs which differ only in data have different traces.
-        if !process.settings.capture.as_ref().is_some_and(|capture| capture.quiet) {
-            process.tell("exits", format!("{exit}; checksum of all writes {:08x}", self.written.get()));
-        }
-        (exit, stopping.end())
+    fn blank_process(self: &Rc<Self>, settings: Rc<Settings>) -> Process {
+        let seed = self.executables.next_seed();
+        let exe = Exe { is_older_than_faults: self.reporter.time_of_last_fault().is_none(), ..Exe::default() };
+        Process::new(self.clone(), settings, |name| seed.stream(name, 0), exe)
     }
 
     fn new_process(self: &Rc<Self>, settings: Rc<Settings>, parent: Option<&Rc<Process>>) -> Rc<Process> {
-        let seed = self.executables.next_seed();
-        let exe = Exe { is_older_than_faults: self.reporter.time_of_last_fault().is_none(), ..Exe::default() };
-        let mut process = Process::new(self.clone(), settings, |name| seed.stream(name, 0), exe);
+        let mut process = self.blank_process(settings);
         if let Some(parent) = parent {
             process.inherit(parent);
         }
         if parent.is_some() || !process.settings.init {
             process.pid = process.next_pid();
         }
+
         let process = Rc::new(process);
-        process.join_family(parent);
-        process.machine.executables.update(|count| count + 1);
-        self.executables.all.borrow_mut().insert(process.id, Rc::downgrade(&process));
+        process.enlist(parent);
         process
     }
 
@@ -219,7 +222,8 @@ impl Kernel {
         let mut mirrors = Vec::new();
 
         // The child of a `vfork` has its parent's.
-        for memory in self.executables.living().iter().map(|process| process.memory()) {
+        let suspended = Vec::from_iter(self.executables.suspended.borrow().iter().filter_map(Weak::upgrade));
+        for memory in self.executables.living().iter().map(|process| process.memory()).chain(suspended) {
             if !memories.iter().any(|known| Rc::ptr_eq(known, &memory)) {
                 memory.branch(&mut mirrors)?;
                 memories.push(memory);
@@ -238,6 +242,23 @@ impl Process {
     fn exe(&self) -> &Exe {
         self.as_exe()
             .unwrap_or_else(|| unreachable!("only this module makes executables, and it serves no other process"))
+    }
+
+    /// Adds it to its family, and to the processes that run.
+    fn enlist(self: &Rc<Self>, parent: Option<&Rc<Self>>) {
+        self.join_family(parent);
+        self.machine.executables.update(|count| count + 1);
+        self.kernel.executables.all.borrow_mut().insert(self.id, Rc::downgrade(self));
+    }
+
+    async fn run_to_end(&self) -> Exit {
+        let exit = self.wait().await;
+
+        // So that two runs which differ only in data have different traces.
+        if !self.settings.capture.as_ref().is_some_and(|capture| capture.quiet) {
+            self.tell("exits", format!("{exit}; checksum of all writes {:08x}", self.kernel.written.get()));
+        }
+        exit
     }
 
     fn next_pid(&self) -> u32 {

@@ -42,6 +42,8 @@ pub struct Thread {
     pub at_stop: Cell<AtStop>,
     /// Whether it has just forked. As on Linux it goes on first, but only until its next call is done.
     pub owes_child_a_turn: Cell<bool>,
+    /// While its command waits for its suspension: the registers with which the call that it is in would begin again.
+    pub before_call: RefCell<Option<Context>>,
     /// How often its task has been polled. While that number stays, nothing else has run.
     pub polls: Cell<u64>,
 }
@@ -138,7 +140,11 @@ impl Process {
                 Stop::Call if context.registers[RAX] as i64 == libc::SYS_exit => {
                     return self.end_thread(&thread, &context);
                 }
-                Stop::Call => self.serve(&thread, &mut context, &mut habits).await,
+                Stop::Call => {
+                    self.prepare_suspension(&thread, &context).await;
+                    self.serve(&thread, &mut context, &mut habits).await;
+                    thread.before_call.take();
+                }
                 Stop::Fault => match self.read_guarded_page(&turn).await {
                     Some(Ok(())) => {}
                     Some(Err(_)) => self.fail_mapped_read(&thread, &mut context, &turn),

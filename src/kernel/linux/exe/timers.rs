@@ -49,6 +49,11 @@ impl Timers {
         self.0.borrow().values().any(|timer| timer.due.is_some())
     }
 
+    /// Whether the program has made one, or has set its alarm.
+    pub fn exist(&self) -> bool {
+        self.0.borrow().iter().any(|(id, timer)| *id != ALARM || timer.due.is_some())
+    }
+
     /// Deletes the timers whose ID `goes` picks.
     pub fn clear(&self, process: &Process, goes: impl Fn(i32) -> bool) {
         let gone: Vec<_> = self.0.borrow_mut().extract_if(.., |id, _| goes(*id)).collect();

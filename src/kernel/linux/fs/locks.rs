@@ -27,6 +27,11 @@ impl Lockable {
     pub(super) fn new(kernel: &Rc<Kernel>, id: FileId) -> Self {
         Self { kernel: kernel.clone(), id, token: kernel.next_id() }
     }
+
+    /// Whether anybody has a lock on its file.
+    pub fn is_locked(&self) -> bool {
+        self.kernel.locks.held.borrow().get(&self.id).is_some_and(|locks| !locks.is_empty())
+    }
 }
 
 impl Drop for Lockable {

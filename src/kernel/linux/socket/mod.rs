@@ -29,6 +29,7 @@ pub use self::ports::UsedPorts;
 pub use self::tables::NET_TABLES;
 pub use self::udp::Groups;
 pub use self::unix::UnixNames;
+use super::copies::Copies;
 use super::descriptor::{Description, Object};
 use super::io::{Buffers, Wait};
 use super::process::Process;
@@ -116,6 +117,10 @@ trait Protocol {
     }
     /// Lets the options take effect.
     fn apply(&self, _options: &Options) {}
+    /// As [`Object::copy`].
+    fn copy(&self, _into: &Process, _copies: &mut Copies) -> Option<Rc<dyn Protocol>> {
+        None
+    }
 }
 
 struct Socket {
@@ -160,9 +165,25 @@ impl Object for Socket {
     fn mode(&self) -> u32 {
         libc::S_IFSOCK | 0o777
     }
+
+    fn copy(&self, into: &Process, copies: &mut Copies) -> Option<Box<dyn Object>> {
+        let protocol = self.protocol.copy(into, copies)?;
+        Some(Box::new(Self { domain: self.domain, kind: self.kind, options: self.options.clone(), protocol }))
+    }
 }
 
 impl Description {
+    /// Whether this call on it is the first step of a connection or of a lookup. musl binds its socket for DNS first.
+    pub(super) fn leads_to_network(&self, call: i64) -> bool {
+        let Ok(Socket { domain: AF_INET | AF_INET6, kind, .. }) = self.socket() else { return false };
+
+        match call {
+            libc::SYS_connect | libc::SYS_sendto | libc::SYS_sendmsg | libc::SYS_sendmmsg => true,
+            libc::SYS_bind => *kind == SOCK_DGRAM,
+            _ => false,
+        }
+    }
+
     fn socket(&self) -> Result<&Socket> {
         self.object_as().ok_or(Errno(libc::ENOTSOCK))
     }

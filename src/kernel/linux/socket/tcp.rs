@@ -17,6 +17,7 @@ use super::address::{Address, wildcard};
 use super::ports::UsedPort;
 use super::{Options, Protocol, Received, dns};
 use crate::container::{Contact, Gateway, Peer};
+use crate::linux::copies::Copies;
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -220,6 +221,10 @@ impl Drop for Tcp {
 }
 
 impl Protocol for Tcp {
+    fn copy(&self, into: &Process, _: &mut Copies) -> Option<Rc<dyn Protocol>> {
+        self.key().is_none().then(|| Rc::new(Self::new(into, self.domain)) as _)
+    }
+
     fn events(&self, waker: &Waker) -> i32 {
         self.queue.add(waker);
         if let Some(connection) = self.name_server.get() {

@@ -13,6 +13,7 @@ use stormglass_lab::world::engine::glass::net::{Owner, UdpKey, UdpState};
 
 use super::address::{Address, wildcard};
 use super::{Options, Protocol, Received, dns};
+use crate::linux::copies::Copies;
 use crate::linux::pipe::when;
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -103,6 +104,10 @@ impl Drop for Udp {
 }
 
 impl Protocol for Udp {
+    fn copy(&self, into: &Process, _: &mut Copies) -> Option<Rc<dyn Protocol>> {
+        self.key.get().is_none().then(|| Rc::new(Self::new(into, self.domain)) as _)
+    }
+
     fn events(&self, waker: &Waker) -> i32 {
         self.queue.add(waker);
         EPOLLOUT

@@ -15,6 +15,7 @@ use stormglass_lab::world::disk::FileId;
 
 use super::{Address, Control, NOT_SUPPORTED, Options, Peer, Protocol, Received};
 use crate::agent::ByteStream;
+use crate::linux::copies::Copies;
 use crate::linux::pipe::{Channel, when};
 use crate::linux::process::Process;
 use crate::linux::wait::WaitQueue;
@@ -241,6 +242,27 @@ impl Drop for Unix {
 }
 
 impl Protocol for Unix {
+    /// Only the streams of `socketpair` are known to stay within a family.
+    fn copy(&self, _: &Process, copies: &mut Copies) -> Option<Rc<dyn Protocol>> {
+        let link = self.link.borrow();
+        let link = link.as_ref().filter(|link| link.name.is_empty() && self.name.borrow().is_empty())?;
+        if self.kind != SOCK_STREAM || !self.controls.borrow().is_empty() {
+            return None;
+        }
+
+        let mut copy_of = |end: &Self| copies.once(end, |_| Some(Self::new(SOCK_STREAM)));
+        let own = copy_of(self)?;
+        if own.link.borrow().is_none() {
+            let peer = link.socket.upgrade().map_or_else(|| Some(Self::new(SOCK_STREAM)), |peer| copy_of(&peer))?;
+            own.join(&peer, [link.owner; 2]);
+
+            for (channel, original) in own.channels()?.iter().zip(self.channels()?) {
+                channel.take_state_of(&original);
+            }
+        }
+        Some(own)
+    }
+
     fn events(&self, waker: &Waker) -> i32 {
         self.queue.add(waker);
         let shut = when(self.read_shut.get(), EPOLLIN | EPOLLRDHUP);
