@@ -17,6 +17,7 @@ mod applications;
 mod compose;
 mod containers;
 mod control_plane;
+mod copies;
 mod crashes;
 mod csi;
 mod databases;

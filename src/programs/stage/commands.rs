@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_kernel::Exit;
+use stormglass_kernel::linux::Suspension;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_lab::__private::Words;
 use stormglass_lab::Sim;
@@ -50,13 +51,24 @@ impl Place {
 
     /// Starts a command that the faults on the host's processes do not hit.
     pub fn start(self, sim: &Sim, args: Vec<String>, capture: &Rc<Capture>) -> Result<Client<Exit>, String> {
+        self.require_power(sim)?;
+        let process = kernel(sim).execute(Settings { args, capture: Some(capture.clone()), ..self.settings });
+        Ok(sim.start_command(&self.host, async move { process.await.0 }))
+    }
+
+    /// The same for a copy of a command that was suspended here.
+    pub fn resume(self, sim: &Sim, command: Rc<Suspension>, capture: &Rc<Capture>) -> Result<Client<Exit>, String> {
+        self.require_power(sim)?;
+        let process = kernel(sim).resume(command, Settings { capture: Some(capture.clone()), ..self.settings });
+        Ok(sim.start_command(&self.host, process))
+    }
+
+    fn require_power(&self, sim: &Sim) -> Result<(), String> {
         sim.machine(&self.host);
         if sim.power_losses(&self.host).1 {
             return Err(format!("`{}` has no power", self.host));
         }
-
-        let process = kernel(sim).execute(Settings { args, capture: Some(capture.clone()), ..self.settings });
-        Ok(sim.start_command(&self.host, async move { process.await.0 }))
+        Ok(())
     }
 }
 

@@ -7,7 +7,7 @@ images:
   redis: {packages: [redis-server], paths: [/bin/sh, /usr/bin/od]}
   shop: {packages: {python3: [/usr/bin/python3, /usr/lib/python3.*]}, paths: [/bin/sh]}
 ";
-const RESTART: &str = "steps: [wait: 1500ms, terminate: {target: db, for: 1s}]";
+pub const RESTART: &str = "steps: [wait: 1500ms, terminate: {target: db, for: 1s}]";
 const NOTES: &str =
     "workloads: [{hosts: web, within: 20s, http: {write: {path: /$(KEY), body: $(VALUE)}, read: {path: /$(KEY)}}}]";
 
@@ -37,12 +37,12 @@ volumes: {{data: }}\n"
         .with("tests/api.py", include_str!("shop_tests.py"))
 }
 
-fn shop(bugs: &str, keys: &[&str]) -> Place {
+pub fn shop(bugs: &str, keys: &[&str]) -> Place {
     let common = "name: s\ncompose: compose.yaml\ndependencies: [db]\nwrite_back: true\nfor: 5s\nready_within: 40s";
     checkout(bugs).with("s.yaml", &format!("{common}{IMAGES}{}\n", keys.join("\n")))
 }
 
-fn tests(arguments: &str) -> String {
+pub fn tests(arguments: &str) -> String {
     format!("tests: {{service: web, copy: [tests], within: 10s, command: python3 tests/api.py {arguments}}}")
 }
 

@@ -1,5 +1,6 @@
 """A service on top of Redis. Its arguments are habits and bugs of real applications."""
 
+import contextlib
 import itertools
 import os
 import select
@@ -127,7 +128,11 @@ class Shop(BaseHTTPRequestHandler):
 
     def do_PUT(self) -> None:
         value = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        call(f"APPEND {self.path} {value}")
+        if "drops-writes" in BUGS:
+            with contextlib.suppress(OSError):
+                ask(first_connection, f"APPEND {self.path} {value}")
+        else:
+            call(f"APPEND {self.path} {value}")
         self.answer(200)
 
     def do_POST(self) -> None:

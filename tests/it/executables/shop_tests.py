@@ -3,6 +3,8 @@
 import contextlib
 import sys
 import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPConnection
 
 
@@ -48,6 +50,28 @@ def sign_up_and_leave() -> None:
     assert status_of("DELETE", "/users/bob") == 200
 
 
+def write_new_note() -> None:
+    path = f"/{uuid.uuid4()}"
+    connection = HTTPConnection("localhost", 8080, timeout=3)
+    connection.request("PUT", path, "text")
+    assert connection.getresponse().status == 200 and status_of("GET", path) == 200
+
+
+def visit_in_time() -> None:
+    """Its time runs from before its first request, and another thread makes that request."""
+    with ThreadPoolExecutor() as pool:
+        deadline = time.monotonic() + 4
+        pool.submit(visit).result(timeout=4)
+    assert time.monotonic() < deadline
+
+
+def visit_with_token() -> None:
+    """It has drawn a token that expires by the wall clock."""
+    expires = time.time() + 8
+    visit()
+    assert time.time() < expires
+
+
 def find_missing_note() -> None:
     """It always fails."""
     assert status_of("GET", "/missing") == 200
@@ -59,7 +83,8 @@ def add() -> None:
 
 cases = ""
 has_failed = False
-for test in (visit, read_count, refuse_guest, forget_user, sign_up, sign_up_and_leave, find_missing_note, add):
+readers = (visit, read_count, refuse_guest, visit_in_time, visit_with_token)
+for test in (*readers, forget_user, sign_up, sign_up_and_leave, write_new_note, find_missing_note, add):
     if test.__name__ not in sys.argv:
         continue
 

@@ -94,7 +94,7 @@ impl Baseline {
             lasting_names: names.intersection(&later_names).map(ToString::to_string).collect(),
             words_of_names: Vocabulary::of(names.into_iter(), later_names.into_iter()),
             words_of_requests: Rc::new(Vocabulary::of(requests, later_requests)),
-            delays_of_calls: second.calls.iter().map(|call| call.began - second.began).collect(),
+            delays_of_calls: second.delays_of_calls(),
             ..Self::default()
         };
 

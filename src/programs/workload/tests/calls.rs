@@ -42,7 +42,7 @@ impl Answer {
 #[derive(Debug, Clone)]
 pub struct Call {
     pub request: Request,
-    /// The first bytes of an HTTP request. They may have secrets, so they are only compared.
+    /// The first bytes of the request. They may have secrets, so they are only compared.
     pub text: String,
     pub began: Duration,
     pub ended: Option<Duration>,
@@ -76,10 +76,13 @@ impl Call {
 
     /// The test has sent more of the request.
     pub fn add(&mut self, bytes: &[u8]) {
-        if self.http_request().is_some() {
-            let room = MOST_KEPT.saturating_sub(self.text.len());
-            self.text += &String::from_utf8_lossy(&bytes[..bytes.len().min(room)]);
-        }
+        let room = MOST_KEPT.saturating_sub(self.text.len());
+        self.text += &String::from_utf8_lossy(&bytes[..bytes.len().min(room)]);
+    }
+
+    /// Whether it is a handshake of TLS.
+    pub fn is_encrypted(&self) -> bool {
+        self.text.starts_with("\x16\x03")
     }
 
     /// Whether it asks the same as another call, as the same user. Any other header may have a fresh ID.

@@ -9,6 +9,7 @@ use stormglass_kernel::Exit;
 use stormglass_kernel::container::Peer;
 use stormglass_kernel::ending::{ChildCrashes, plain};
 use stormglass_kernel::inspect::Inspector;
+use stormglass_kernel::linux::Suspension;
 use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::{Client, mistake};
@@ -23,8 +24,9 @@ use crate::scenario::{TEST_RUNNER, Tests};
 use crate::stage::{Place, Stage, kernel};
 
 /// Options for the usual tools, each after its variable. An option of the user's own replaces it. Pytest then names its
-/// tests, and Go repeats no result from its cache.
-const OPTIONS: [[&str; 2]; 2] = [["PYTEST_ADDOPTS", "--junitxml=/tmp/stormglass-junit.xml"], ["GOFLAGS", "-count=1"]];
+/// tests, and renders no costly traceback. Go repeats no result from its cache.
+const OPTIONS: [[&str; 2]; 2] =
+    [["PYTEST_ADDOPTS", "--junitxml=/tmp/stormglass-junit.xml --tb=native"], ["GOFLAGS", "-count=1"]];
 /// A service that logs random words must not fill the memory.
 const MOST_LOGGED_WORDS: usize = 10_000;
 
@@ -38,6 +40,17 @@ pub struct Command {
     logged: Logged,
     /// The XML files that it has not written, each with the time of its last change.
     old_files: BTreeMap<String, Duration>,
+    suspension: RefCell<Rc<Suspension>>,
+}
+
+/// How a pass begins.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Start {
+    Fresh,
+    /// Afresh, and the command is kept as it is just before it first uses the network.
+    Suspending,
+    /// From there, or afresh if no command is kept.
+    Copy,
 }
 
 /// One pass of the command.
@@ -84,19 +97,43 @@ impl Command {
 
         let words = place.words(sim, &tests.command).unwrap_or_else(|why| mistake(&format!("tests: {why}")));
         let old_files = xml_files(&*place.inspector(sim));
-        Self { place, words, gateway, logged: follow_logs(stage, sim), old_files }
+        Self { place, words, gateway, logged: follow_logs(stage, sim), old_files, suspension: RefCell::default() }
+    }
+
+    pub fn has_copies(&self) -> bool {
+        self.suspension.borrow().has_command()
+    }
+
+    /// From now on, each pass starts afresh.
+    pub fn drop_copies(&self) {
+        self.suspension.take();
     }
 
     /// The pass is killed after `time_limit`.
-    pub fn start(&self, sim: &Sim, time_limit: Duration, interruptions: Option<Interruptions>) -> Option<Running> {
+    pub fn start(
+        &self,
+        sim: &Sim,
+        start: Start,
+        time_limit: Duration,
+        interruptions: Option<Interruptions>,
+    ) -> Option<Running> {
         self.gateway.begin_pass(interruptions);
         self.logged.replace(Some(BTreeSet::new()));
 
         // A test may crash in any way during a fault.
         let capture = Rc::new(Capture { child_crashes: ChildCrashes::Excused, ..Capture::default() });
-        let place =
-            Place { host: self.place.host.clone(), settings: Settings { init: false, ..self.place.settings.clone() } };
-        let client = place.start(sim, self.words.clone(), &capture).ok()?;
+        let mut settings = Settings { init: false, ..self.place.settings.clone() };
+        if start == Start::Suspending {
+            self.drop_copies();
+            settings.suspension = Some(self.suspension.borrow().clone());
+        }
+
+        let place = Place { host: self.place.host.clone(), settings };
+        let client = if start == Start::Copy && self.has_copies() {
+            place.resume(sim, self.suspension.borrow().clone(), &capture).ok()?
+        } else {
+            place.start(sim, self.words.clone(), &capture).ok()?
+        };
         Some(Running { client, capture, began: sim.now(), ends_by: sim.now() + time_limit })
     }
 
@@ -145,8 +182,14 @@ impl Command {
             }
 
             let own = cases_in(&String::from_utf8_lossy(&inspector.read(&path).unwrap_or_default()));
-            // A file that is mounted by itself cannot be deleted.
-            if !own.is_empty() && inspector.remove(&path).or_else(|_| inspector.truncate(&path, 0)).is_ok() {
+            let taken = match self.suspension.borrow().offset_in(&path) {
+                // The next copy has this file open, and writes the rest of it.
+                Some(offset) => inspector.truncate(&path, offset),
+                None if own.is_empty() => continue,
+                // A file that is mounted by itself cannot be deleted.
+                None => inspector.remove(&path).or_else(|_| inspector.truncate(&path, 0)),
+            };
+            if taken.is_ok() {
                 cases.extend(own);
             }
         }
@@ -154,8 +197,8 @@ impl Command {
     }
 
     /// Lets time pass until it has ended.
-    pub fn run(&self, sim: &Sim, time_limit: Duration, interruptions: Option<Interruptions>) -> Results {
-        let Some(running) = self.start(sim, time_limit, interruptions) else { return Results::default() };
+    pub fn run(&self, sim: &Sim, start: Start, time_limit: Duration, interruptions: Option<Interruptions>) -> Results {
+        let Some(running) = self.start(sim, start, time_limit, interruptions) else { return Results::default() };
         loop {
             if let Some(results) = self.results_of(sim, &running) {
                 return results;

@@ -5,6 +5,7 @@
 //! | `command`, `gateway` | one pass of the command, and its network |
 //! | `results`, `calls` | what that pass has shown: its tests, and its requests |
 //! | `setup`, `baseline` | the passes without faults, and how a later pass differs from them |
+//! | `copies` | whether a pass may be a copy of an earlier start |
 //! | `schedule`, `passes` | when the passes begin |
 //! | `standing` | whether the suite has recovered |
 //! | `answers` | the wrong answers under faults |
@@ -16,6 +17,7 @@ mod baseline;
 mod calls;
 mod command;
 mod control;
+mod copies;
 mod gateway;
 mod passes;
 mod results;
@@ -34,7 +36,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::sim::Reporter;
 
 use self::baseline::{Baseline, TestFailure, WHOLE_COMMAND};
-use self::command::Command;
+use self::command::{Command, Start};
 use self::control::{Charge, Control, ControlPass, Judged, Repetition, Symptoms, WrongAnswer};
 pub use self::control::{Observed, Suspicion, TestOrder};
 use self::passes::{Course, Passes};
@@ -308,7 +310,7 @@ impl Workload for Tests {
 
         // Another test may still fail on what it has left behind.
         let has_fewer_failures = || {
-            let results = self.command.run(sim, self.time_limit.get(), None);
+            let results = self.command.run(sim, Start::Copy, self.time_limit.get(), None);
             let now = tests_of(&self.baseline.borrow().failures_in(&results));
             now.len() < before.len() && now.is_subset(&before)
         };

@@ -8,7 +8,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::SimTime;
 
 use super::Tests;
-use super::command::Running;
+use super::command::{Running, Start};
 use super::control::{Control, Interruptions};
 use super::results::Results;
 use super::schedule::Schedule;
@@ -127,7 +127,7 @@ impl Tests {
                 let next = control.repetitions.get(passes.all.borrow().len());
                 if let Some(next) = next {
                     if now >= passes.start_of_load + next.start {
-                        self.begin(sim, passes, Some(next.interruptions(&self.baseline.borrow())));
+                        self.begin(sim, passes, Start::Copy, Some(next.interruptions(&self.baseline.borrow())));
                     }
                     return;
                 }
@@ -137,9 +137,12 @@ impl Tests {
 
         let terms = passes.terms(self.within, now);
         let standing = terms.map(|terms| Standing::of(&passes.all.borrow(), &terms));
+
+        // A copy may have a token that has expired since its suspension, so only a fresh start can fail for good.
+        let start = if terms.is_some_and(|terms| now >= terms.deadline) { Start::Fresh } else { Start::Copy };
         match standing {
-            Some(Standing::Open(Some(due))) if now >= due => self.begin(sim, passes, None),
-            _ if is_scheduled => self.begin(sim, passes, None),
+            Some(Standing::Open(Some(due))) if now >= due => self.begin(sim, passes, start, None),
+            _ if is_scheduled => self.begin(sim, passes, start, None),
             // Until the checks, a later fault may begin the count again.
             Some(Standing::Recovered | Standing::Late(_)) if passes.start_of_checks.get().is_some() => {
                 passes.verdict.set(standing.zip(terms));
@@ -148,12 +151,12 @@ impl Tests {
         }
     }
 
-    fn begin(&self, sim: &Sim, passes: &Passes, interruptions: Option<Interruptions>) {
+    fn begin(&self, sim: &Sim, passes: &Passes, start: Start, interruptions: Option<Interruptions>) {
         if let Course::Own { schedule, .. } = &passes.course {
             schedule.borrow_mut().note_start(sim.now());
         }
 
-        match self.command.start(sim, self.time_limit.get(), interruptions) {
+        match self.command.start(sim, start, self.time_limit.get(), interruptions) {
             Some(running) => _ = passes.running.replace(Some(running)),
             None => {
                 let pass = self.pass_of(sim, Results { began: sim.now(), ended: sim.now(), ..Results::default() });

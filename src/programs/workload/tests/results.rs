@@ -94,6 +94,11 @@ impl Results {
         self.exit == Some(Exit::Code(0))
     }
 
+    /// For each call: how long after the start of the pass it began.
+    pub fn delays_of_calls(&self) -> Vec<Duration> {
+        self.calls.iter().map(|call| call.began - self.began).collect()
+    }
+
     pub fn count_passed(&self) -> usize {
         self.cases.iter().filter(|case| case.ending == Ending::Passed).count()
     }

@@ -9,7 +9,7 @@ use stormglass_lab::sim::mistake;
 
 use super::baseline::{Baseline, WHOLE_COMMAND};
 use super::calls::Request;
-use super::control::Interruptions;
+use super::command::Start;
 use super::results::Results;
 use super::schedule::passes_per_load;
 use super::{LINES_OF_OUTPUT, Tests};
@@ -28,7 +28,7 @@ const ONLY_DEPENDENCIES: &str = "the tests call only dependencies, and none of y
 impl Tests {
     /// Returns the baseline, and the time limit of a later pass.
     pub(super) fn learn_baseline(&self, sim: &Sim) -> (Baseline, Duration) {
-        let run = || self.command.run(sim, FIRST_PASS_WITHIN, None);
+        let run = || self.command.run(sim, Start::Suspending, FIRST_PASS_WITHIN, None);
         let mut first = self.first_pass(sim);
         let mut second = run();
 
@@ -37,7 +37,7 @@ impl Tests {
             first = std::mem::replace(&mut second, run());
         }
 
-        let baseline = Baseline::of(&first, &second);
+        let mut baseline = Baseline::of(&first, &second);
         let time_limit = self.within.max(3 * (second.ended - second.began));
 
         let are_failures_named = second.exit.is_some() && second.has_failed_case() && baseline.size() > 0;
@@ -49,7 +49,7 @@ impl Tests {
         }
 
         // A pass proves nothing if the tests also pass when they cannot reach any service.
-        let cut_off = self.command.run(sim, time_limit, Some(Interruptions::of_every_request()));
+        let cut_off = self.try_copies(sim, &mut baseline, [&first, &second], time_limit);
         if baseline.failures_in(&cut_off).is_empty() {
             if let Some(failed) = [&second, &first].into_iter().find(|results| !results.has_succeeded()) {
                 self.refuse_failing(sim, failed);
@@ -64,7 +64,7 @@ impl Tests {
 
     /// The first pass that succeeds, or else one in whose report as many tests have passed as in the one before.
     fn first_pass(&self, sim: &Sim) -> Results {
-        let run = || self.command.run(sim, FIRST_PASS_WITHIN, None);
+        let run = || self.command.run(sim, Start::Fresh, FIRST_PASS_WITHIN, None);
         let mut latest = run();
         let cannot_start = matches!(latest.exit, Some(Exit::Code(126 | 127)));
 

@@ -30,6 +30,10 @@ impl Vocabulary {
         Self(second.flat_map(words_of).filter(|word| first.contains(word)).map(String::from).collect())
     }
 
+    pub fn is_within(&self, other: &Self) -> bool {
+        self.0.is_subset(&other.0)
+    }
+
     pub fn known_words_of<'t>(&self, text: &'t str) -> impl Iterator<Item = &'t str> {
         words_of(text).filter(|word| self.0.contains(*word))
     }
