@@ -27,6 +27,10 @@ impl Suspension {
         false
     }
 
+    pub fn has_other_files(&self, _: &dyn crate::inspect::Inspector) -> bool {
+        false
+    }
+
     pub const fn offset_in(&self, _: &str) -> Option<u64> {
         None
     }

@@ -7,6 +7,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use stormglass_lab::__private::SocketDetails;
 use stormglass_lab::base::{HostId, ProcessId, SimTime, Stream};
@@ -90,6 +91,8 @@ pub struct Process {
     /// What the program knows it by.
     pub pid: u32,
     pub scheduler: Scheduler,
+    /// How far its monotonic clock is behind that of its host. The clock of a suspended command stands still.
+    pub(super) clock_lag: Duration,
     pub(super) files: Table,
     pub(super) memory: RefCell<Rc<Memory>>,
     pub(super) directory: Location,
@@ -157,6 +160,7 @@ impl Process {
             pid: if settings.init { 1 } else { id },
             container,
             scheduler,
+            clock_lag: Duration::ZERO,
             files: Table::new(&settings, kernel.last_inode.clone()),
             memory: RefCell::default(),
             directory: Location::new(settings.directory.clone(), None),

@@ -94,7 +94,7 @@ impl Process {
     }
 
     pub(super) fn uptime(&self) -> Duration {
-        UPTIME + self.kernel.world.now().since(self.machine.booted)
+        UPTIME + self.kernel.world.now().since(self.machine.booted) - self.clock_lag
     }
 
     /// The monotonic clock and the wall clock, in nanoseconds.

@@ -122,6 +122,8 @@ impl Process {
         self.credentials = parent.credentials.clone();
         self.nice = parent.nice.clone();
         self.reported_gaps = parent.reported_gaps.clone();
+        self.clock_lag = parent.clock_lag;
+        self.scheduler.reading = parent.scheduler.reading.clone();
         self.program = parent.program.clone();
         self.exe().signals.inherit(&parent.exe().signals);
     }

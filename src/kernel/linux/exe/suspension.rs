@@ -2,7 +2,8 @@
 //!
 //! The command itself goes on. Its copies run one at a time, and have its process IDs. Their monotonic clock continues
 //! where it stood, so no timeout expires while a copy waits for its start. Their wall clock is that of the host.
-//! Files are not copied, and a socket that has an address cannot be. The caller must check that a copy behaves.
+//! Files are not copied, and shared memory or a socket with an address cannot be.
+//! The caller must check that a copy behaves.
 #![expect(non_upper_case_globals, reason = "the calls have libc's names")]
 
 use std::cell::{Cell, OnceCell};
@@ -15,11 +16,11 @@ use stormglass_lab::rt::time::sleep;
 
 use super::thread::Thread;
 use crate::Exit;
+use crate::inspect::{Found, Inspector};
 use crate::linux::Kernel;
 use crate::linux::copies::Copies;
 use crate::linux::descriptor::Description;
 use crate::linux::fs::File;
-use crate::linux::hosts::Host;
 use crate::linux::process::Process;
 use crate::real::register::{ARGUMENTS, RAX, RIP};
 use crate::real::{Arg, Context};
@@ -44,6 +45,30 @@ struct Suspended {
     at: SimTime,
     /// The files that they have open, each with its offset.
     offsets: Vec<(Rc<Description>, i64)>,
+    lengths_of_files: BTreeMap<String, u64>,
+}
+
+fn lengths_of_files(inspector: &dyn Inspector) -> BTreeMap<String, u64> {
+    let mut lengths = BTreeMap::new();
+    for (path, _) in inspector.files_on_disks() {
+        if let Ok(Found::File { len }) = inspector.find(&path) {
+            lengths.insert(path, len);
+        }
+    }
+    lengths
+}
+
+/// The monotonic clock of a family.
+struct Clock {
+    lag: Duration,
+    reading: Rc<Cell<u64>>,
+}
+
+impl Clock {
+    /// That of a process, once it has stood still for so long.
+    fn of(process: &Process, pause: Duration) -> Self {
+        Self { lag: process.clock_lag + pause, reading: Rc::new(Cell::new(process.scheduler.reading.get())) }
+    }
 }
 
 /// Takes a command that has it in its [`Settings`]. It stays empty if that command cannot be copied.
@@ -57,6 +82,12 @@ impl Suspension {
 
     pub fn has_command(&self) -> bool {
         self.suspended().is_some()
+    }
+
+    /// Whether a copy would find a file that the command did not have at its suspension, or had with another length.
+    pub fn has_other_files(&self, inspector: &dyn Inspector) -> bool {
+        let Some(suspended) = self.suspended() else { return false };
+        lengths_of_files(inspector).iter().any(|(path, len)| suspended.lengths_of_files.get(path) != Some(len))
     }
 
     /// Where each copy goes on writing this file, if the command has it open.
@@ -83,17 +114,19 @@ impl Suspended {
     fn of(family: &[Rc<Process>]) -> Option<Self> {
         let root = family.first()?;
         let settings = Rc::new(Settings { suspension: None, capture: None, ..Settings::clone(&root.settings) });
-        let host = root.machine.continued_after(Duration::ZERO);
+        let clock = Clock::of(root, Duration::ZERO);
 
         let mut copies = Copies::default();
         let mut members = Vec::new();
         let mut offsets = Vec::new();
         for (place, process) in family.iter().enumerate() {
             let parent = process.parent().and_then(|parent| family[..place].iter().position(|own| own.id == parent.id));
-            if parent.is_none() && place > 0 || process.has_zombies() || process.exe().timers.exist() {
+            let has_lost_parent = parent.is_none() && place > 0;
+            let has_timer = process.exe().timers.exist();
+            if has_lost_parent || has_timer || process.has_zombies() || process.memory().has_shared_memory() {
                 return None;
             }
-            members.push(Member { process: process.copy(settings.clone(), &host, &mut copies)?, parent });
+            members.push(Member { process: process.copy(settings.clone(), &clock, &mut copies)?, parent });
 
             for file in process.files.descriptions().into_iter().filter(|open| open.lockable().is_some()) {
                 let offset = file.object.seek(0, libc::SEEK_CUR).ok()?;
@@ -105,7 +138,9 @@ impl Suspended {
 
         let memories = members.iter().map(|member| Rc::downgrade(&member.process.memory()));
         root.kernel.executables.suspended.borrow_mut().extend(memories);
-        Some(Self { members, at: root.kernel.world.now(), offsets })
+
+        let lengths_of_files = lengths_of_files(&*root.kernel.inspect(root.host(), Settings::clone(&settings)));
+        Some(Self { members, at: root.kernel.world.now(), offsets, lengths_of_files })
     }
 
     /// Returns its first process. None if the machine refuses one, which ends the run.
@@ -114,11 +149,11 @@ impl Suspended {
             let _has_been_there_before = file.object.seek(*offset, libc::SEEK_SET);
         }
 
-        let host = self.members.first()?.process.machine.continued_after(kernel.world.now().since(self.at));
+        let clock = Clock::of(&self.members.first()?.process, kernel.world.now().since(self.at));
         let mut copies = Copies::default();
         let mut family = Vec::new();
         for Member { process, .. } in &self.members {
-            family.push(process.copy(settings.clone(), &host, &mut copies)?);
+            family.push(process.copy(settings.clone(), &clock, &mut copies)?);
         }
 
         for (process, member) in family.iter().zip(&self.members) {
@@ -131,17 +166,6 @@ impl Suspended {
             }
         }
         family.into_iter().next()
-    }
-}
-
-impl Host {
-    /// A host whose monotonic clock has stood still for so long.
-    fn continued_after(&self, pause: Duration) -> Rc<Self> {
-        Rc::new(Self {
-            booted: self.booted + pause,
-            reading: Rc::new(Cell::new(self.reading.get())),
-            ..Self::default()
-        })
     }
 }
 
@@ -159,13 +183,13 @@ impl Thread {
 }
 
 impl Process {
-    fn copy(&self, settings: Rc<Settings>, host: &Rc<Host>, copies: &mut Copies) -> Option<Rc<Self>> {
+    fn copy(&self, settings: Rc<Settings>, clock: &Clock, copies: &mut Copies) -> Option<Rc<Self>> {
         let mut copy = self.kernel.blank_process(settings);
         copy.inherit(self);
         copy.files = self.files.copy(&copy, copies)?;
         copy.pid = self.pid;
-        copy.machine = host.clone();
-        copy.scheduler.reading = host.reading.clone();
+        copy.clock_lag = clock.lag;
+        copy.scheduler.reading = clock.reading.clone();
         copy.memory.replace(Rc::new(self.on_machine(self.memory().fork()).ok()?));
 
         let threads = self.exe().threads.borrow();

@@ -162,6 +162,13 @@ impl Memory {
         Ok(())
     }
 
+    /// Whether it can write to memory that a fork shares, and that is no file on a disk.
+    pub fn has_shared_memory(&self) -> bool {
+        let is_shared = |region: &Region| region.backing.as_ref().is_some_and(|backing| backing.shared);
+        let regions = self.regions.borrow();
+        regions.values().any(|own| is_shared(own) && own.protection & libc::PROT_WRITE != 0 && !own.outlasts_memory())
+    }
+
     pub fn regions(&self) -> Vec<Region> {
         self.regions.borrow().values().cloned().collect()
     }
