@@ -20,7 +20,7 @@ const POLL: Duration = Duration::from_secs(1);
 
 /// Does some work in a fork of the simulation, and returns its result.
 #[expect(clippy::disallowed_methods, reason = "the pipe must be read while this thread waits for the copy")]
-pub(super) fn in_fork<T: Serialize + DeserializeOwned>(kernel: &Kernel, work: impl FnOnce() -> T) -> Result<T, String> {
+pub fn in_fork<T: Serialize + DeserializeOwned>(kernel: &Kernel, work: impl FnOnce() -> T) -> Result<T, String> {
     let (reader, mut writer) = std::io::pipe().map_err(|error| error.to_string())?;
     let reading = std::thread::spawn(move || BufReader::new(reader).lines().next());
 

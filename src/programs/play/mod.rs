@@ -23,6 +23,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::session::{Panic, Session};
 
+pub use self::ahead::in_fork;
 use self::calm::Calm;
 pub use self::trial::Facts;
 use crate::evidence;

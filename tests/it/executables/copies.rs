@@ -38,7 +38,7 @@ fn a_copy_has_the_threads_the_pipes_and_the_clock_of_its_command() {
 
     let (told, passes) = passes_of(&place, 0);
     assert_has(&told, &["1 test passed again"]);
-    assert!(passes.len() >= 3 && passes.iter().all(|pass| pass.starts_with("copy")), "{passes:?}");
+    assert!(passes.ends_with(&["copy passes", "copy passes", "start passes"]), "{passes:?}");
     place.exits(0, "check s.yaml --seeds 0..1");
 }
 
@@ -53,12 +53,24 @@ fn a_name_that_is_drawn_before_the_first_request_is_new_in_each_pass() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-fn only_a_fresh_start_fails_for_good() {
-    let keys = [&tests("visit_with_token").replace("within: 10s", "within: 20s"), RESTART];
+fn a_command_starts_afresh_if_a_copy_would_have_old_state() {
+    let with_shell =
+        |command: &str| format!("tests: {{service: web, copy: [tests], within: 10s, command: '{command}'}}");
 
-    let (_, passes) = passes_of(&shop("", &keys), 0);
-    assert!(passes.contains(&"copy fails") && passes.ends_with(&["start passes"]), "{passes:?}");
+    for (bug, key, code) in [
+        ("never-reconnects", tests("visit_until_deadline"), 11),
+        ("never-reconnects", with_shell(": >out; python3 tests/api.py visit && echo >>out; test -s out"), 11),
+        ("", tests("sign_up_in_folder"), 0),
+    ] {
+        let (_, passes) = passes_of(&shop(bug, &[&key, RESTART]), code);
+        assert!(passes.iter().all(|pass| pass.starts_with("start")), "{key}: {passes:?}");
+    }
+}
 
-    let (_, passes) = passes_of(&shop("never-reconnects", &keys), 11);
-    assert!(passes.contains(&"start fails"), "{passes:?}");
+#[cfg_attr(feature = "all-tests", test)]
+fn the_last_pass_finds_a_bug_that_all_copies_miss() {
+    let key = tests("visit_once_for_each_start").replace("within: 10s", "within: 40s");
+
+    let (_, passes) = passes_of(&shop("never-reconnects", &[&key, RESTART]), 11);
+    assert!(passes.contains(&"start fails") && !passes.contains(&"copy fails"), "{passes:?}");
 }

@@ -1,7 +1,9 @@
 """The API tests of shop.py. Its arguments name the tests to run. With the argument `junit`, it writes a report."""
 
 import contextlib
+import os
 import sys
+import tempfile
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -58,18 +60,41 @@ def write_new_note() -> None:
 
 
 def visit_in_time() -> None:
-    """Its time runs from before its first request, and another thread makes that request."""
+    """Its time runs from before its first request. Another thread makes that request, and a child reads the clock."""
     with ThreadPoolExecutor() as pool:
         deadline = time.monotonic() + 4
         pool.submit(visit).result(timeout=4)
-    assert time.monotonic() < deadline
+
+    if os.fork() == 0:
+        os._exit(time.monotonic() > deadline)
+    assert os.wait()[1] == 0
 
 
-def visit_with_token() -> None:
-    """It has drawn a token that expires by the wall clock."""
-    expires = time.time() + 8
-    visit()
-    assert time.time() < expires
+def visit_until_deadline() -> None:
+    """By the wall clock, an old copy would have no time left for its check."""
+    deadline = time.time() + 1
+    status_of("GET", "/")
+    if time.time() < deadline:
+        visit()
+
+
+def visit_once_for_each_start() -> None:
+    """A copy would find the mark of an earlier pass. No rule sees that, since the mark is an empty folder."""
+    with contextlib.suppress(OSError):
+        os.rmdir("/tmp/mark")
+    status_of("GET", "/")
+    with contextlib.suppress(AssertionError, OSError):
+        visit()
+        os.mkdir("/tmp/mark")
+    assert os.path.exists("/tmp/mark")
+
+
+def sign_up_in_folder() -> None:
+    """A copy would miss its folder, and leave the user behind."""
+    with tempfile.TemporaryDirectory() as folder:
+        assert status_of("POST", "/users/joe") == 201
+        os.listdir(folder)
+        assert status_of("DELETE", "/users/joe") == 200
 
 
 def find_missing_note() -> None:
@@ -83,8 +108,8 @@ def add() -> None:
 
 cases = ""
 has_failed = False
-readers = (visit, read_count, refuse_guest, visit_in_time, visit_with_token)
-for test in (*readers, forget_user, sign_up, sign_up_and_leave, write_new_note, find_missing_note, add):
+readers = (visit, read_count, refuse_guest, visit_in_time, visit_until_deadline, visit_once_for_each_start)
+for test in (*readers, forget_user, sign_up, sign_up_and_leave, sign_up_in_folder, write_new_note, find_missing_note, add):
     if test.__name__ not in sys.argv:
         continue
 

@@ -82,6 +82,7 @@ pub struct Baseline {
     awaited: BTreeSet<String>,
     /// For each call of a pass: how long after the start of the command it began.
     pub delays_of_calls: Vec<Duration>,
+    pub fewest_calls: usize,
 }
 
 impl Baseline {
@@ -95,6 +96,7 @@ impl Baseline {
             words_of_names: Vocabulary::of(names.into_iter(), later_names.into_iter()),
             words_of_requests: Rc::new(Vocabulary::of(requests, later_requests)),
             delays_of_calls: second.delays_of_calls(),
+            fewest_calls: first.calls.len().min(second.calls.len()),
             ..Self::default()
         };
 

@@ -57,6 +57,7 @@ pub enum Start {
 pub struct Running {
     client: Client<Exit>,
     capture: Rc<Capture>,
+    is_copy: bool,
     began: Duration,
     ends_by: Duration,
 }
@@ -104,6 +105,11 @@ impl Command {
         self.suspension.borrow().has_command()
     }
 
+    /// Whether the passes have left a file that a fresh start would have removed or emptied by its suspension.
+    pub fn has_left_files(&self, sim: &Sim) -> bool {
+        self.suspension.borrow().has_other_files(&*self.place.inspector(sim))
+    }
+
     /// From now on, each pass starts afresh.
     pub fn drop_copies(&self) {
         self.suspension.take();
@@ -129,12 +135,13 @@ impl Command {
         }
 
         let place = Place { host: self.place.host.clone(), settings };
-        let client = if start == Start::Copy && self.has_copies() {
+        let is_copy = start == Start::Copy && self.has_copies();
+        let client = if is_copy {
             place.resume(sim, self.suspension.borrow().clone(), &capture).ok()?
         } else {
             place.start(sim, self.words.clone(), &capture).ok()?
         };
-        Some(Running { client, capture, began: sim.now(), ends_by: sim.now() + time_limit })
+        Some(Running { client, capture, is_copy, began: sim.now(), ends_by: sim.now() + time_limit })
     }
 
     /// None while it runs, and has time left.
@@ -160,6 +167,7 @@ impl Command {
         calls.sort_by_key(|call| call.began);
 
         Some(Results {
+            is_copy: running.is_copy,
             began: running.began,
             ended: sim.now(),
             exit,

@@ -119,6 +119,7 @@ impl Tests {
             };
             let pass = self.pass_of(sim, results);
             passes.all.borrow_mut().push(pass);
+            self.watch_copies(&passes.all.borrow());
         }
 
         let is_scheduled = match &passes.course {
@@ -138,10 +139,11 @@ impl Tests {
         let terms = passes.terms(self.within, now);
         let standing = terms.map(|terms| Standing::of(&passes.all.borrow(), &terms));
 
-        // A copy may have a token that has expired since its suspension, so only a fresh start can fail for good.
+        // Only a fresh start can fail for good.
         let start = if terms.is_some_and(|terms| now >= terms.deadline) { Start::Fresh } else { Start::Copy };
         match standing {
-            Some(Standing::Open(Some(due))) if now >= due => self.begin(sim, passes, start, None),
+            Some(Standing::Open(due)) if now >= due => self.begin(sim, passes, start, None),
+            Some(Standing::Last(Some(due))) if now >= due => self.begin(sim, passes, Start::Fresh, None),
             _ if is_scheduled => self.begin(sim, passes, start, None),
             // Until the checks, a later fault may begin the count again.
             Some(Standing::Recovered | Standing::Late(_)) if passes.start_of_checks.get().is_some() => {

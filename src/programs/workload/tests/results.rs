@@ -28,6 +28,8 @@ pub struct Case {
 
 #[derive(Debug, Default, Clone)]
 pub struct Results {
+    /// Otherwise the command has started afresh.
+    pub is_copy: bool,
     pub began: Duration,
     pub ended: Duration,
     /// None if the command has not ended in time.

@@ -10,6 +10,7 @@ use stormglass_lab::sim::mistake;
 use super::baseline::{Baseline, WHOLE_COMMAND};
 use super::calls::Request;
 use super::command::Start;
+use super::control::Interruptions;
 use super::results::Results;
 use super::schedule::passes_per_load;
 use super::{LINES_OF_OUTPUT, Tests};
@@ -48,15 +49,27 @@ impl Tests {
             mistake("the tests send nothing to any service, so no fault can reach them; name the tests of your API");
         }
 
-        // A pass proves nothing if the tests also pass when they cannot reach any service.
-        let cut_off = self.try_copies(sim, &mut baseline, [&first, &second], time_limit);
-        if baseline.failures_in(&cut_off).is_empty() {
+        let passes_when_cut_off = || {
+            let cut_off = self.command.run(sim, Start::Copy, time_limit, Some(Interruptions::of_every_request()));
+            baseline.failures_in(&cut_off).is_empty()
+        };
+
+        // A pass proves nothing if the tests also pass when they cannot reach any service. Nor does such a copy.
+        let delays_of_copy = self.try_copy(sim, &baseline, [&first, &second], time_limit);
+        let delays_of_copy = delays_of_copy.filter(|_| !passes_when_cut_off());
+        if delays_of_copy.is_none() {
+            self.command.drop_copies();
+        }
+        if delays_of_copy.is_none() && passes_when_cut_off() {
             if let Some(failed) = [&second, &first].into_iter().find(|results| !results.has_succeeded()) {
                 self.refuse_failing(sim, failed);
             }
             mistake("the tests also pass when they cannot reach any service; let the command exit with an error then");
         }
 
+        if let Some(delays) = delays_of_copy {
+            baseline.delays_of_calls = delays;
+        }
         self.require_chosen_tests(&baseline, &second);
         self.warn_of_limits(sim, &baseline);
         (baseline, time_limit)

@@ -1,7 +1,7 @@
 //! Judges the suite as a whole, from the end of the last fault to the end of the run.
 //!
 //! All tests must pass together, twice, and once more at the end. A failure begins that count again, and one after the
-//! deadline is final.
+//! deadline is final. Only a fresh start can be that failure, or that last pass, since a copy may have old state.
 
 use std::time::Duration;
 
@@ -41,8 +41,10 @@ pub struct Terms {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// The next pass is due at this time. None if that is the last one, and its time is not known yet.
-    Open(Option<Duration>),
+    /// The next pass is due at this time.
+    Open(Duration),
+    /// Only the last pass is missing. Its time may not be known yet.
+    Last(Option<Duration>),
     Recovered,
     /// The pass at this place has failed after the deadline.
     Late(usize),
@@ -57,7 +59,7 @@ impl Standing {
         let mut latest = None;
 
         for (place, pass) in passes.iter().enumerate().filter(|(_, pass)| pass.results.began >= terms.calm_since) {
-            let Results { began, ended, exit, .. } = pass.results;
+            let Results { began, ended, exit, is_copy, .. } = pass.results;
             latest = Some(pass);
             if pass.failures.is_empty() {
                 in_a_row += 1;
@@ -68,7 +70,7 @@ impl Standing {
             // A pool finds a broken connection only when it next uses it, however late that is.
             let is_aftermath = has_passed_twice && pass.has_used_up_connection;
             let failed_at = if exit.is_some() { began } else { ended };
-            if failed_at >= terms.deadline && !is_aftermath {
+            if failed_at >= terms.deadline && !is_aftermath && !is_copy {
                 return Self::Late(place);
             }
 
@@ -88,14 +90,15 @@ impl Standing {
             next_try = terms.deadline.min(ended + pause).max(terms.tries_from);
         }
 
-        let Some(latest) = latest else { return Self::Open(Some(next_try)) };
+        let Some(latest) = latest else { return Self::Open(next_try) };
         let needed = PASSES_IN_A_ROW + (further_passes + 2 * latest.doubtful_connections).min(TRIES as usize);
+        let is_last = terms.end.is_some_and(|end| latest.results.began >= end) && !latest.results.is_copy;
         if in_a_row + 1 < needed {
-            Self::Open(Some(next_try))
-        } else if in_a_row >= needed && terms.end.is_some_and(|end| latest.results.began >= end) {
+            Self::Open(next_try)
+        } else if in_a_row >= needed && is_last {
             Self::Recovered
         } else {
-            Self::Open(terms.end)
+            Self::Last(terms.end)
         }
     }
 }
@@ -120,7 +123,7 @@ mod tests {
 
         loop {
             match Standing::of(&passes, &TERMS) {
-                Standing::Open(due) => now = now.max(due.unwrap()),
+                Standing::Open(due) | Standing::Last(Some(due)) => now = now.max(due),
                 standing => return standing == Standing::Recovered,
             }
 
@@ -145,6 +148,14 @@ mod tests {
         assert!(!recovers(|_, second| pass(second > 20)), "it fails only at the end");
         assert!(!recovers(|number, _| pass(number % 3 == 0)), "it never passes three times");
         assert!(!recovers(|number, _| pass(number % 5 < 2)), "it passes three times, and then fails again");
+    }
+
+    #[test]
+    fn a_copy_decides_nothing() {
+        let copy = |fails| Pass { results: Results { is_copy: true, ..Results::default() }, ..pass(fails) };
+
+        assert!(recovers(|number, _| if number < 40 { copy(true) } else { pass(false) }));
+        assert!(!recovers(|number, _| if number < 40 { copy(false) } else { pass(true) }));
     }
 
     #[test]
