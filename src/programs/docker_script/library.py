@@ -554,7 +554,7 @@ class Tests:
         return Pass(done.returncode, self.take_reports(), output, began)
 
     def run_until(self, packets: int) -> tuple[Pass, int]:
-        """Lets so many packets with data out, and resets the connection of each later one. Returns how many went out."""
+        """Lets so many packets with data out, and answers each later one with a reset. Returns how many went out."""
         with_data = "OUTPUT ! -d 127.0.0.0/8 -p tcp --tcp-flags PSH PSH"
         rules = [f"{with_data} -j REJECT --reject-with tcp-reset"]
         if packets:

@@ -31,8 +31,8 @@ fn passes_of(place: &Place, code: i32) -> (String, Vec<&'static str>) {
 #[cfg_attr(feature = "all-tests", test)]
 fn a_copy_has_the_threads_the_pipes_and_the_clock_of_its_command() {
     // Only the reader of the pipe writes the report, into a file that it has opened before the first request.
-    let reader = "(echo \\<testsuite\\>; while read line; do echo $line; done; echo \\</testsuite\\>) >piped.xml";
-    let command = format!("python3 tests/api.py visit_in_time && echo \"<testcase name=\\\"piped\\\"/>\"");
+    let reader = "(echo '<testsuite>'; while read line; do echo $line; done; echo '</testsuite>') >piped.xml";
+    let command = r#"python3 tests/api.py visit_in_time && echo '<testcase name="piped"/>'"#;
     let key = serde_json::json!({"service": "web", "copy": ["tests"], "command": format!("({command}) | {reader}")});
     let place = shop("", &[&format!("tests: {key}"), RESTART]);
 

@@ -109,7 +109,8 @@ def add() -> None:
 cases = ""
 has_failed = False
 readers = (visit, read_count, refuse_guest, visit_in_time, visit_until_deadline, visit_once_for_each_start)
-for test in (*readers, forget_user, sign_up, sign_up_and_leave, sign_up_in_folder, write_new_note, find_missing_note, add):
+writers = (forget_user, sign_up, sign_up_and_leave, sign_up_in_folder, write_new_note)
+for test in (*readers, *writers, find_missing_note, add):
     if test.__name__ not in sys.argv:
         continue
 
