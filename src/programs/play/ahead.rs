@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::channel;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -22,8 +23,14 @@ const POLL: Duration = Duration::from_secs(1);
 #[expect(clippy::disallowed_methods, reason = "the pipe must be read while this thread waits for the copy")]
 pub fn in_fork<T: Serialize + DeserializeOwned>(kernel: &Kernel, work: impl FnOnce() -> T) -> Result<T, String> {
     let (reader, mut writer) = std::io::pipe().map_err(|error| error.to_string())?;
-    let reading = std::thread::spawn(move || BufReader::new(reader).lines().next());
+    let (confirm, has_started) = channel();
+    let reading = std::thread::spawn(move || {
+        let _ = confirm.send(());
+        BufReader::new(reader).lines().next()
+    });
 
+    // A thread holds locks of std while it starts, and a fork must not inherit them.
+    let _ = has_started.recv();
     match kernel.fork().map_err(|error| error.to_string())? {
         Some(status) if status.success() => drop(writer),
         Some(status) => return Err(format!("its fork ended with {status}")),
