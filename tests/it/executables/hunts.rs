@@ -66,7 +66,8 @@ fn a_varied_run_is_reproduced_by_its_command() {
 fn a_bug_beside_a_known_one_is_found() {
     let checks = |second: &str| {
         let check = |script: &str| format!("{{hosts: [admin], command: [sh, -c, '{script}']}}");
-        let place = Place::of_client("echo out of stock; exit 1", &format!("{KILL}checks: [{}]", check(second)));
+        let keys = format!("{KILL}may_lose: [db]\nchecks: [{}]", check(second));
+        let place = Place::of_client("echo out of stock; exit 1", &keys);
         fs::write(place.0.path().join("known.yaml"), "# Reported.\n- exit-status-1-out-of-stock\n").unwrap();
         place
     };
