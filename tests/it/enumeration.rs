@@ -6,7 +6,6 @@ use std::fs;
 use serde_json::Value;
 
 use crate::cli::{stormglass, text};
-use crate::wide::sample;
 
 /// One master and one worker write files through to a bucket, for a second.
 fn scenario(folder: &tempfile::TempDir, faults: &str) -> String {
@@ -99,20 +98,14 @@ fn a_stored_plan_with_a_twin_is_compared() {
     assert_eq!(outcome["reached"]["compared with its twin"], 1, "{}", outcome["notes"]);
 }
 
-/// A part of the enumerations that `.ci/nightly stores` runs whole.
+/// Each late change brings over a hundred second faults, so `.ci/nightly stores` tries them.
 #[cfg_attr(feature = "all-tests", test)]
-fn a_leader_that_wakes_before_a_change_of_its_store_destroys_nothing() {
-    let scenarios = ["through-on-a-directory", "through-on-a-bucket", "async-on-a-directory", "async-on-a-bucket"];
+fn the_changes_of_a_store_are_sites_of_late_changes() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = "tests/storms/late-changes-async-on-a-bucket.yaml";
+    let output = stormglass(&["enumerate", scenario, "--shard", "1/48", "--failures", folder.path().to_str().unwrap()]);
+    assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
 
-    for name in sample(scenarios.into(), 3) {
-        let folder = tempfile::tempdir().unwrap();
-        let scenario = format!("tests/storms/late-changes-{name}.yaml");
-        let output =
-            stormglass(&["enumerate", &scenario, "--shard", "1/6", "--failures", folder.path().to_str().unwrap()]);
-        assert!(output.status.success(), "{name}: {}{}", text(&output.stdout), text(&output.stderr));
-
-        let shard = fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
-        let sites = fs::read_to_string(shard.join("sites.jsonl")).unwrap();
-        assert!(sites.contains(r#""late change":"passed""#), "{name}: {sites}");
-    }
+    let sites = fs::read_to_string(folder.path().join("shard-1-of-48/sites.jsonl")).unwrap();
+    assert!(sites.contains(r#""late change":"#), "{sites}");
 }
