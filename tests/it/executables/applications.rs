@@ -213,7 +213,9 @@ fn a_service_that_dies_with_its_peer_is_reported_and_fails_on_request() {
 fn an_enumeration_finds_a_write_that_a_retry_applies_twice() {
     let keys = [NOTES, "storm: {}", "may_lose: [db]"];
     shop("", &keys).exits(0, "enumerate s.yaml");
-    assert_has(&shop("retries", &keys).exits(10, "enumerate s.yaml"), &["has keys twice", "call to db"]);
+
+    let told = shop("retries", &keys).exits(10, "enumerate s.yaml --until-failures 1");
+    assert_has(&told, &["has keys twice", "call to db"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
