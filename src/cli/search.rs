@@ -20,7 +20,7 @@ pub struct Search {
     #[arg(long, value_name = "N")]
     jobs: Option<usize>,
     /// Wall-clock time after which one run is killed, such as 90s or 20m.
-    #[arg(long, alias = "patience", value_name = "TIME", default_value = "60s")]
+    #[arg(long, alias = "patience", value_name = "TIME", default_value = "5m")]
     pub timeout: Timeout,
     /// Print no progress.
     #[arg(long, short)]
