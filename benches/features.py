@@ -103,7 +103,7 @@ ROWS = [
     of_application("explain", "explain SIZE/forgetful.yaml --jobs 1 --runs 2"),
     of_application("shell", "shell SIZE/forgetful.yaml --at end --host db -c 'redis-cli ping'"),
     Row("cargo test: scenario files", "cargo test --package cache-failover", "cargo test --test scenarios"),
-    Row("cargo test: Rust services", "cargo test --package replicated-kv", "cargo test --package openraft-log"),
+    Row("cargo test: Rust services", "cargo test --package openraft-log", "cargo test --package replicated-kv"),
 ]
 
 
