@@ -98,7 +98,7 @@ fn a_stored_plan_with_a_twin_is_compared() {
     assert_eq!(outcome["reached"]["compared with its twin"], 1, "{}", outcome["notes"]);
 }
 
-/// Each late change brings over a hundred second faults, so `.ci/nightly stores` tries them.
+/// To try them and their second faults takes minutes, so `.ci/nightly stores` does that.
 #[cfg_attr(feature = "all-tests", test)]
 fn the_changes_of_a_store_are_sites_of_late_changes() {
     let folder = tempfile::tempdir().unwrap();
