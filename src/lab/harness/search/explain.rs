@@ -16,6 +16,8 @@ pub type Fails<'a> = &'a mut dyn FnMut(&[Value]) -> Vec<bool>;
 const FAR: Duration = Duration::from_secs(51);
 /// An edge is found to so much.
 const CLOSE: Duration = Duration::from_millis(50);
+/// So many moves of a step run side by side.
+const TRIES_AT_ONCE: usize = 4;
 
 /// What is known of one step.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,8 +61,13 @@ fn room(moved: &dyn Fn(i64) -> Option<Value>, fails: Fails<'_>) -> Option<Durati
     let close = CLOSE.as_millis() as i64;
     let steps = std::iter::successors(Some(close), |by| Some(by * 2)).take_while(|by| *by <= FAR.as_millis() as i64);
     let tries: Vec<(i64, Value)> = steps.filter_map(|by| Some((by, moved(by)?))).collect();
-    let found = fails(&tries.iter().map(|(_, scenario)| scenario.clone()).collect::<Vec<_>>());
-    let passes = found.iter().position(|fails| !fails)?;
+
+    // The tries beyond the first one that passes would change nothing.
+    let mut found = tries.chunks(TRIES_AT_ONCE).flat_map(|chunk| {
+        let scenarios = Vec::from_iter(chunk.iter().map(|(_, scenario)| scenario.clone()));
+        fails(&scenarios)
+    });
+    let passes = found.position(|fails| !fails)?;
     let (mut inside, mut outside) = (if passes == 0 { 0 } else { tries[passes - 1].0 }, tries[passes].0);
     while outside - inside > close {
         let middle = i64::midpoint(inside, outside);
