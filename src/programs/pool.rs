@@ -236,7 +236,7 @@ impl Pool {
     }
 
     /// A run that finds a spin loop starts again, and so does one that has taken a job for a server.
-    fn run_to_end(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
+    pub(crate) fn run_to_end(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
         loop {
             let mut outcome = self.try_once(&order, alone, around);
             lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);

@@ -144,7 +144,7 @@ impl Shell {
         let mut order = pool.order(seed);
         // Only a plan knows the spin loops that its run cuts.
         if !pool.scenario.is_plan() || pool.scenario.seed != Some(seed) {
-            let outcome = pool.carry_out(order.clone(), Some(&Outputs::default()), &Surroundings::default());
+            let outcome = pool.run_to_end(order.clone(), Some(&Outputs::default()), &Surroundings::default());
             if outcome.verdict == Verdict::BadInput && outcome.trace_hash().is_empty() {
                 return Err(outcome.message);
             }
