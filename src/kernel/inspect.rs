@@ -75,6 +75,9 @@ pub trait Inspector {
     /// When such a file was last changed, by the host's clock.
     fn changed_at(&self, path: &str) -> io::Result<Duration>;
 
+    /// Makes a new file in a directory that exists, durably and in no time.
+    fn create(&self, path: &str, content: &[u8]) -> io::Result<()>;
+
     /// Deletes such a file.
     fn remove(&self, path: &str) -> io::Result<()>;
 

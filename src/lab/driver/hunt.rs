@@ -26,6 +26,8 @@ use crate::trace::{Digest, Rolling};
 
 /// Canaries come after so many storms, or at the end of a shorter hunt, so that they do not delay its first failures.
 const STORMS_BEFORE_CANARIES: usize = 100;
+/// A random first seed is a multiple of this. Such a seed begins a boot, and its storm has the whole of a large suite.
+const ROUND_SEED: u64 = 16;
 
 /// What to hunt.
 pub struct Hunt<'a> {
@@ -288,7 +290,7 @@ impl Hunt<'_> {
             stormglass: version::RELEASE.into(),
             build: Some(version::build().into()),
             scenarios: self.storms.clone(),
-            base: self.base.unwrap_or_else(|| Seed(files::fresh_seed())),
+            base: self.base.unwrap_or_else(|| Seed(files::fresh_seed() / ROUND_SEED * ROUND_SEED)),
             seeds: self.seeds,
             digest: is_kept.then(|| files::own_digest(&self.contents).to_string()),
             contents: is_kept.then(|| digest_of(&self.contents).to_string()),

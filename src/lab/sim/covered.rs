@@ -26,10 +26,39 @@ pub struct Covered {
     /// How many passes of a team's tests have met a fault. None without such tests.
     #[serde(skip_serializing_if = "Option::is_none")]
     passes_at_faults: Option<u64>,
+    /// By dependency.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    tests_at_faults: BTreeMap<String, TestsAtFaults>,
     /// By the sentence that says what is covered.
     claims: BTreeMap<String, Claim>,
     /// By signature: how many exits each excuse has covered.
     excused: BTreeMap<String, BTreeMap<Excuse, u64>>,
+}
+
+/// The tests of a team that have met a fault of one dependency.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+struct TestsAtFaults {
+    met: BTreeSet<String>,
+    /// How many tests could meet one.
+    of: usize,
+}
+
+impl TestsAtFaults {
+    const MOST_NAMED: usize = 3;
+
+    fn sentence(&self, dependency: &str) -> String {
+        let count = self.met.len();
+        let share = format!("{count} of {} met a fault of `{dependency}`", counted(self.of as u64, "test", "tests"));
+        if count >= self.of {
+            return share;
+        }
+
+        let names = Vec::from_iter(self.met.iter().take(Self::MOST_NAMED).map(|test| format!("`{test}`"))).join(", ");
+        match count.saturating_sub(Self::MOST_NAMED) {
+            0 => format!("{share}: {names}"),
+            others => format!("{share}: {names} and {others} more"),
+        }
+    }
 }
 
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
@@ -106,6 +135,13 @@ impl Covered {
         Some(format!("{} of the tests met a fault", counted(self.passes_at_faults?, "pass", "passes")))
     }
 
+    /// Names the tests that have met a fault of a dependency. `of` counts those that could.
+    pub fn add_tests_at_faults(&mut self, dependency: &str, met: BTreeSet<String>, of: usize) {
+        let sum = self.tests_at_faults.entry(dependency.into()).or_default();
+        sum.met.extend(met);
+        sum.of = sum.of.max(of);
+    }
+
     /// Notes whether this run has shown what the sentence says.
     pub fn claim(&mut self, sentence: &str, is_shown: bool, lack: Lack) {
         let claim =
@@ -132,6 +168,9 @@ impl Covered {
         add_counts(&mut self.operations, &other.operations);
         if let Some(passes) = other.passes_at_faults {
             self.add_passes_at_faults(passes);
+        }
+        for (dependency, tests) in &other.tests_at_faults {
+            self.add_tests_at_faults(dependency, tests.met.clone(), tests.of);
         }
         for (signature, counts) in &other.excused {
             add_counts(self.excused.entry(signature.clone()).or_default(), counts);
@@ -193,6 +232,9 @@ impl Covered {
                 lines.push(sentence.clone());
             }
         }
+
+        let met = self.tests_at_faults.iter().filter(|(_, tests)| !tests.met.is_empty());
+        lines.extend(met.map(|(dependency, tests)| tests.sentence(dependency)));
         lines
     }
 
@@ -216,6 +258,9 @@ impl Covered {
         if self.faults.is_empty() && !self.possible_faults.is_empty() {
             lines.push("any fault".into());
         }
+
+        let unmet = self.tests_at_faults.iter().filter(|(_, tests)| tests.met.is_empty() && self.has_faults());
+        lines.extend(unmet.map(|(dependency, _)| format!("a test during a fault of `{dependency}`")));
         lines
     }
 
@@ -263,13 +308,17 @@ impl Covered {
             .excused()
             .map(|(signature, excuse, times)| json!({"signature": signature, "excuse": excuse, "times": times}));
 
-        json!({
+        let mut fields = json!({
             "covered": self.shown(),
             "not_covered": self.not_shown(),
             "faults": self.faults,
             "operations": self.operations,
             "excused": Vec::from_iter(excused),
-        })
+        });
+        if !self.tests_at_faults.is_empty() {
+            fields["tests_at_faults"] = json!(self.tests_at_faults);
+        }
+        fields
     }
 }
 

@@ -108,7 +108,13 @@ impl Sim {
         self.timeline.fault(self.lab.now(), &aim.cause.step, &hosts);
         self.tell("fault", aim.cause.step.clone());
 
-        let fault = PastFault { kind, text: aim.cause.step.clone(), from: self.lab.now(), until: SimTime::NEVER };
+        let fault = PastFault {
+            kind,
+            text: aim.cause.step.clone(),
+            hosts: hosts.clone(),
+            from: self.lab.now(),
+            until: SimTime::NEVER,
+        };
         let past = self.reporter.add_past_fault(fault);
 
         let followers = match hosts.first() {

@@ -9,6 +9,8 @@ pub struct PastFault {
     pub kind: &'static str,
     /// Its kind and its targets.
     pub text: String,
+    /// The hosts that it has hit; of a link, both sides.
+    pub hosts: Vec<String>,
     /// When it began.
     pub from: SimTime,
     /// When it ended; never, if it is still in force.

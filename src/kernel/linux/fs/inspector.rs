@@ -10,6 +10,7 @@ use stormglass_lab::base::{HostId, Seed};
 use stormglass_lab::rt::backend::Files;
 
 use super::layers::Node;
+use super::path::parent;
 use crate::container::below;
 use crate::image::tree::EPOCH;
 use crate::inspect::{CoreFile, Found, Inspector, ProcessInfo};
@@ -115,6 +116,13 @@ impl Inspector for Onlooker {
 
     fn changed_at(&self, path: &str) -> io::Result<Duration> {
         Ok(self.file(path)?.attributes.changed)
+    }
+
+    fn create(&self, path: &str, content: &[u8]) -> io::Result<()> {
+        let path = self.path(path, false)?;
+        self.0.copy_up(parent(&path))?;
+        self.0.put(&path, self.0.new_attributes(S_IFREG | 0o644), Some(content))?;
+        Ok(())
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {

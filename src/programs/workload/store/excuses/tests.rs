@@ -9,7 +9,7 @@ const fn at(second: u64) -> SimTime {
 }
 
 fn fault(kind: &'static str, member: &str, from: u64, until: u64) -> PastFault {
-    PastFault { kind, text: format!("{kind} {member}"), from: at(from), until: at(until) }
+    PastFault { kind, text: format!("{kind} {member}"), hosts: vec![member.into()], from: at(from), until: at(until) }
 }
 
 /// The members `a` and `b` have a setting that lets the event take the writes of the last 3 s.
