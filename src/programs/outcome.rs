@@ -46,6 +46,8 @@ pub struct Outcome {
     pub(crate) suspicion: Option<Suspicion>,
     /// The service whose trial restart has ended the failure.
     pub(crate) cured_by: Option<String>,
+    /// The tests that it has taken from a large suite. It is empty if it has had all.
+    pub(crate) chosen_tests: BTreeSet<String>,
     /// Of a control.
     pub(crate) observed: Option<Observed>,
     /// Whether the failure of the team's tests also shows without the faults. The run is then vacuous.
@@ -83,6 +85,7 @@ impl Outcome {
             needs_clock_step: None,
             suspicion: None,
             cured_by: None,
+            chosen_tests: BTreeSet::new(),
             observed: None,
             is_excused: false,
             lasting_troubles: BTreeSet::new(),

@@ -149,6 +149,8 @@ impl Pool {
 
     /// The scenario's own run of a seed.
     pub fn order(&self, seed: u64) -> Order {
+        let only = self.scenario.tests.as_ref().map(|tests| tests.only.clone());
+
         Order {
             seed,
             steps: self.scenario.all_steps(),
@@ -162,7 +164,7 @@ impl Pool {
             cuts: self.scenario.cuts.clone(),
             timeout: self.timeout,
             avoided_kinds: BTreeSet::new(),
-            tests: TestOrder::default(),
+            tests: TestOrder { only: only.unwrap_or_default(), ..TestOrder::default() },
             lasting_troubles: lock(&self.lasting_troubles).clone(),
             unnamed_jobs: BTreeSet::new(),
         }
@@ -212,7 +214,11 @@ impl Pool {
                     variation: None,
                     small: None,
                     avoided_kinds: BTreeSet::new(),
-                    tests: TestOrder { control: Some(form), ..TestOrder::default() },
+                    tests: TestOrder {
+                        control: Some(form),
+                        only: outcome.chosen_tests.clone(),
+                        ..TestOrder::default()
+                    },
                     ..order.clone()
                 };
 

@@ -24,7 +24,7 @@ use crate::outcome::Verbosity;
 use crate::play::boot_of;
 use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
-use crate::scenario::{System, plan_of};
+use crate::scenario::{System, plan_of, tests_of_plan};
 use crate::steering::{Steering, kinds_of};
 use crate::worker::Order;
 use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
@@ -125,8 +125,8 @@ impl Executables {
             return outcome;
         }
 
-        let Some(Run { outcome: mut without, .. }) = self.run_plan(&json!({"seed": outcome.seed, "steps": steps}))
-        else {
+        let plan = json!({"seed": outcome.seed, "steps": steps, "tests": outcome.chosen_tests});
+        let Some(Run { outcome: mut without, .. }) = self.run_plan(&plan) else {
             return outcome;
         };
         let has_hidden_loss =
@@ -444,7 +444,9 @@ impl SystemUnderTest for Executables {
             return None;
         }
 
-        let own = self.pool.order(plan["seed"].as_u64()?);
+        let mut own = self.pool.order(plan["seed"].as_u64()?);
+        own.tests.only = tests_of_plan(plan).ok()?;
+
         let order = Order { steps: Some(steps), must_act: MustAct::Nothing, recorded: None, has_storm: false, ..own };
         Some(judged(self.pool.carry_out(order, None, &Surroundings::default())))
     }

@@ -278,6 +278,9 @@ impl<'s> Play<'s> {
             }
 
             self.take_order(order);
+            if let Some(tests) = self.stage.tests.get() {
+                tests.take_part(&self.session.sim, order.has_storm.then_some(order.seed));
+            }
             self.prepare_comparison();
             if self.scenario.control_plane.is_some() {
                 self.log.borrow_mut().operator_log = Some(OperatorLog::default());

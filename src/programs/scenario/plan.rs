@@ -1,5 +1,6 @@
 //! A plan: the scenario of one run, with its seed, its faults as `steps`, and what came of it.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use schemars::JsonSchema;
@@ -58,7 +59,19 @@ pub fn plan_of(outcome: &Outcome) -> Value {
         acted: acted.collect(),
         steps: digest(answer.planned()),
     };
-    json!({"seed": outcome.seed, "steps": answer.planned(), "machine": answer.machine, "cuts": answer.cuts, "recorded": recorded})
+    json!({
+        "seed": outcome.seed,
+        "steps": answer.planned(),
+        "machine": answer.machine,
+        "cuts": answer.cuts,
+        "tests": outcome.chosen_tests,
+        "recorded": recorded,
+    })
+}
+
+/// The tests that the run of such a plan has taken from a large suite.
+pub fn tests_of_plan(plan: &Value) -> serde_json::Result<BTreeSet<String>> {
+    Ok(Option::deserialize(&plan["tests"])?.unwrap_or_default())
 }
 
 impl Scenario {
@@ -73,7 +86,13 @@ impl Scenario {
         // The driver keeps the record of the first plan while it shrinks the steps.
         let recorded = Option::<Recorded>::deserialize(&plan["recorded"])?.filter(|recorded| recorded.is_of(&steps));
 
+        let mut tests = self.tests.clone();
+        if let Some(tests) = &mut tests {
+            tests.only = tests_of_plan(plan)?;
+        }
+
         Ok(Self {
+            tests,
             seed: plan["seed"].as_u64(),
             must_reach: Vec::new(),
             storm: None,

@@ -1,6 +1,6 @@
 //! The key `tests`: a command that runs the team's own tests, as the workload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -45,6 +45,9 @@ pub(crate) struct Tests {
     /// Patterns of tests that may meet an error during a fault, and may never get a wrong answer.
     #[serde(default, skip_serializing_if = "is_default")]
     pub always_right: Vec<String>,
+    /// In a plan: the few tests that its run takes from a large suite.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub only: BTreeSet<String>,
 }
 
 impl Tests {

@@ -22,12 +22,7 @@ fn describe(other: &OtherAnswer) -> String {
 impl Tests {
     pub(super) fn count_passes(&self, passes: &[Pass]) {
         let faults = self.reporter.past_faults();
-        let has_met_fault = |pass: &&Pass| {
-            let results = &pass.results;
-            let from = results.calls.first().map_or(results.began, |call| call.began);
-            let until = results.calls.last().and_then(|call| call.ended).unwrap_or(results.ended);
-            faults.iter().any(|fault| fault.from.elapsed() <= until && from <= fault.until.elapsed())
-        };
+        let has_met_fault = |pass: &&Pass| faults.iter().any(|fault| pass.results.time_of_calls().meets(fault));
 
         let met = Vec::from_iter(passes.iter().filter(has_met_fault));
         let failed = met.iter().filter(|pass| !pass.failures.is_empty()).count();
@@ -36,10 +31,14 @@ impl Tests {
         self.reporter.note_covered(|covered| covered.add_passes_at_faults(met.len() as u64));
     }
 
+    pub(super) fn is_always_right(&self, test: &str) -> bool {
+        self.always_right.iter().any(|pattern| matches(pattern, test))
+    }
+
     /// The wrong answers that fail a run unless its control explains them, each with its description.
     pub(super) fn wrong_answers_in(&self, passes: &[Pass]) -> BTreeMap<WrongAnswer, String> {
         let baseline = self.baseline.borrow();
-        let is_chosen = |failure: &&TestFailure| self.always_right.iter().any(|own| matches(own, &failure.test));
+        let is_chosen = |failure: &&TestFailure| self.is_always_right(&failure.test);
         let mut wrong = BTreeMap::new();
 
         for (place, pass) in passes.iter().enumerate().filter(|(_, pass)| !pass.failures.is_empty()) {

@@ -65,7 +65,19 @@ struct Tally {
     failed: usize,
 }
 
-#[derive(Default)]
+/// For each of two passes, by the title of a request: its status each time.
+type Statuses = [BTreeMap<String, Vec<Option<u16>>>; 2];
+
+/// What two passes of a few tests have shown, where that differs from the whole suite.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Part {
+    tests: BTreeSet<String>,
+    statuses: Statuses,
+    delays_of_calls: Vec<Duration>,
+    fewest_calls: usize,
+}
+
+#[derive(Default, Clone)]
 pub struct Baseline {
     lasting_names: BTreeSet<String>,
     words_of_names: Vocabulary,
@@ -75,8 +87,7 @@ pub struct Baseline {
     /// The words of the command's output, and those that the services have logged.
     usual_words: BTreeSet<String>,
     pub words_of_requests: Rc<Vocabulary>,
-    /// For each of the two passes, by the title of a request: its status each time.
-    usual_statuses: [BTreeMap<String, Vec<Option<u16>>>; 2],
+    usual_statuses: Statuses,
     usual_answers: BTreeSet<(String, Option<Answer>)>,
     /// The titles of the requests that a test repeats until they succeed. On a slow link, the first one does.
     awaited: BTreeSet<String>,
@@ -129,7 +140,30 @@ impl Baseline {
         baseline
     }
 
-    fn test_of(&self, name: &str) -> String {
+    /// None unless these passes have had only those tests, and each has done as well as in the whole suite.
+    pub fn part(&self, tests: &BTreeSet<String>, passes @ [first, second]: [&Results; 2]) -> Option<Part> {
+        let part = Part {
+            tests: tests.clone(),
+            statuses: passes.map(|pass| self.statuses_of(pass)),
+            delays_of_calls: second.delays_of_calls(),
+            fewest_calls: first.calls.len().min(second.calls.len()),
+        };
+        let mut narrowed = self.clone();
+        narrowed.narrow_to(part.clone());
+
+        let is_usual = |pass| self.tallies_of(pass).keys().eq(tests) && narrowed.failures_in(pass).is_empty();
+        (passes.into_iter().all(is_usual) && part.fewest_calls > 0).then_some(part)
+    }
+
+    pub fn narrow_to(&mut self, part: Part) {
+        self.usual.retain(|test, _| part.tests.contains(test));
+        self.usual_statuses = part.statuses;
+        self.delays_of_calls = part.delays_of_calls;
+        self.fewest_calls = part.fewest_calls;
+    }
+
+    /// What a test is known by in every pass.
+    pub fn test_of(&self, name: &str) -> String {
         if self.lasting_names.contains(name) { name.into() } else { self.words_of_names.pattern_of(name) }
     }
 

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use stormglass_lab::sim::{Client, mistake};
 use super::calls::Call;
 use super::control::Interruptions;
 use super::gateway::TestGateway;
+use super::plugin;
 use super::results::{Case, Results, cases_in};
 use super::words::plain_words_of;
 use crate::runner::SLICE;
@@ -88,8 +90,9 @@ fn follow_logs(stage: &Rc<Stage>, sim: &Sim) -> Logged {
 
 impl Command {
     pub fn new(stage: &Rc<Stage>, sim: &Sim, tests: &Tests) -> Self {
-        let gateway = Rc::new(TestGateway::new(sim, &stage.scenario));
+        let gateway = Rc::new(TestGateway::new(sim, stage));
         let mut place = stage.place_of_tests(sim, tests, gateway.clone());
+        plugin::install(sim, &mut place);
 
         for [variable, option] in OPTIONS {
             let options = place.settings.environment.entry(variable.into()).or_default();
@@ -113,6 +116,11 @@ impl Command {
     /// From now on, each pass starts afresh.
     pub fn drop_copies(&self) {
         self.suspension.take();
+    }
+
+    /// From now on, each pass runs only the tests at these places of the suite, if the command can do that.
+    pub fn choose(&self, sim: &Sim, places: &[usize]) -> io::Result<()> {
+        plugin::choose(&*self.place.inspector(sim), places)
     }
 
     /// The pass is killed after `time_limit`.
@@ -166,13 +174,21 @@ impl Command {
         }
         calls.sort_by_key(|call| call.began);
 
+        let mut cases = self.take_reports(sim);
+        let activities = self.gateway.marks.take_activities();
+        if activities.len() == cases.len() {
+            for (case, activity) in cases.iter_mut().zip(activities) {
+                case.activity = Some(activity);
+            }
+        }
+
         Some(Results {
             is_copy: running.is_copy,
             began: running.began,
             ended: sim.now(),
             exit,
             output: Vec::from_iter(running.capture.both.text().lines().map(plain)).join("\n"),
-            cases: self.take_reports(sim),
+            cases,
             calls,
             has_failed_lookup,
             logged: self.logged.take().unwrap_or_default(),

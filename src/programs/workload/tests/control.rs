@@ -266,6 +266,8 @@ impl Suspicion {
 pub struct TestOrder {
     pub control: Option<Control>,
     pub excuses: Excuses,
+    /// The tests that it takes from a large suite. Without any, a storm chooses them by its seed.
+    pub only: BTreeSet<String>,
 }
 
 #[cfg(test)]

@@ -16,9 +16,10 @@ use stormglass_lab::world::engine::World;
 
 use super::calls::{Answer, Call};
 use super::control::{Fate, Interruptions};
-use crate::Scenario;
+use super::marks::Marks;
+use super::plugin::PORT_OF_MARKS;
 use crate::scenario::TEST_RUNNER;
-use crate::stage::kernel;
+use crate::stage::{Stage, kernel};
 use crate::workload::address_of;
 
 /// The calls of the present pass.
@@ -39,10 +40,12 @@ pub struct TestGateway {
     /// The service that the tests name. A test that is made for its container expects its ports on `localhost`.
     service: Option<HostId>,
     traffic: RefCell<Traffic>,
+    pub marks: Marks,
 }
 
 impl TestGateway {
-    pub fn new(sim: &Sim, scenario: &Scenario) -> Self {
+    pub fn new(sim: &Sim, stage: &Stage) -> Self {
+        let scenario = &stage.scenario;
         let mut published = BTreeMap::new();
         for container in &scenario.deployment.containers {
             for (outer, inner) in &container.published {
@@ -57,6 +60,7 @@ impl TestGateway {
             published,
             service: scenario.container_of_tests().map(|container| sim.machine(&container.host).0),
             traffic: RefCell::default(),
+            marks: Marks::new(sim, stage),
         }
     }
 
@@ -75,6 +79,10 @@ impl TestGateway {
 
 impl Gateway for TestGateway {
     fn forward(&self, port: u16) -> Option<SocketAddr> {
+        if port == PORT_OF_MARKS {
+            self.marks.add(&*self.world);
+        }
+
         // A test may start a server of its own, such as a mock.
         if self.has_listener(self.runner, port) {
             return None;

@@ -3,9 +3,11 @@
 //! | module | job |
 //! |---|---|
 //! | `command`, `gateway` | one pass of the command, and its network |
+//! | `plugin`, `marks` | pytest's plugin, and what it shows of each test |
 //! | `results`, `calls` | what that pass has shown: its tests, and its requests |
 //! | `setup`, `baseline` | the passes without faults, and how a later pass differs from them |
 //! | `copies` | whether a pass may be a copy of an earlier start |
+//! | `suite`, `part` | the few tests that a run takes from a large suite |
 //! | `schedule`, `passes` | when the passes begin |
 //! | `standing` | whether the suite has recovered |
 //! | `answers` | the wrong answers under faults |
@@ -19,11 +21,15 @@ mod command;
 mod control;
 mod copies;
 mod gateway;
+mod marks;
+mod part;
 mod passes;
+mod plugin;
 mod results;
 mod schedule;
 mod setup;
 mod standing;
+mod suite;
 mod words;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -42,6 +48,7 @@ pub use self::control::{Observed, Suspicion, TestOrder};
 use self::passes::{Course, Passes};
 use self::schedule::Schedule;
 use self::standing::{Pass, Standing};
+use self::suite::Suite;
 use super::recovery::Recovery;
 use super::wire::brief;
 use super::{EndOfLoad, Workload};
@@ -61,7 +68,14 @@ pub struct Tests {
     within: Duration,
     always_right: Vec<String>,
     pub order: RefCell<TestOrder>,
+    /// Of the tests that this run has.
     baseline: RefCell<Baseline>,
+    suite: RefCell<Suite>,
+    /// How many tests of the whole suite must pass, and how many are left out.
+    whole_size: Cell<usize>,
+    left_out: Cell<usize>,
+    /// The tests that this run has taken. It is empty if the run has the whole suite.
+    pub chosen: RefCell<BTreeSet<String>>,
     /// Of one pass.
     time_limit: Cell<Duration>,
     passes: OnceCell<Passes>,
@@ -94,6 +108,10 @@ impl Tests {
             always_right: tests.always_right.clone(),
             order: RefCell::default(),
             baseline: RefCell::default(),
+            suite: RefCell::default(),
+            whole_size: Cell::default(),
+            left_out: Cell::default(),
+            chosen: RefCell::default(),
             time_limit: Cell::default(),
             passes: OnceCell::new(),
             excuse: RefCell::default(),
@@ -241,17 +259,11 @@ impl Tests {
     }
 
     fn note_covered(&self, has_recovered: bool) {
-        let baseline = self.baseline.borrow();
-        let claim = match baseline.size() {
-            0 => "the tests passed again".into(),
-            1 => "1 test passed again".into(),
-            size => format!("{size} tests passed again"),
-        };
-        let left_out = baseline.left_out().len();
+        self.note_recovery(has_recovered);
+        let left_out = self.left_out.get();
         let is_judged = self.excuse.borrow().is_none();
 
         self.reporter.note_covered(|covered| {
-            covered.claim(&claim, has_recovered, Lack::optional("the tests that fail after the faults"));
             covered.require(JUDGED, is_judged, Lack::required("every run is excused, so no run has judged the tests"));
 
             let lack = Lack::optional(format!("{left_out} of the tests, which do not pass twice without any fault"));
@@ -262,8 +274,11 @@ impl Tests {
 
 impl Workload for Tests {
     fn set_up(self: Rc<Self>, sim: &Sim) -> Vec<Task> {
-        let (baseline, time_limit) = self.learn_baseline(sim);
+        let (baseline, suite, time_limit) = self.learn_baseline(sim);
+        self.whole_size.set(baseline.size());
+        self.left_out.set(baseline.left_out().len());
         self.baseline.replace(baseline);
+        self.suite.replace(suite);
         self.time_limit.set(time_limit);
         Vec::new()
     }
@@ -345,6 +360,7 @@ impl Workload for Tests {
             None => {}
         }
         self.count_passes(&passes);
+        self.note_tests_at_faults(&passes);
         self.note_covered(late.is_none());
         failures
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use stormglass_kernel::Exit;
-use stormglass_lab::__private::masked;
+use stormglass_lab::__private::{PastFault, masked};
 
 use super::calls::Call;
 
@@ -19,11 +19,34 @@ pub enum Ending {
     Failed(String),
 }
 
+/// A stretch of simulated time.
+#[derive(Debug, Clone, Copy)]
+pub struct Period {
+    pub from: Duration,
+    pub until: Duration,
+}
+
+impl Period {
+    pub fn meets(self, fault: &PastFault) -> bool {
+        fault.from.elapsed() <= self.until && self.from <= fault.until.elapsed()
+    }
+}
+
+/// What the simulator has seen of one test.
+#[derive(Debug, Clone)]
+pub struct Activity {
+    pub time: Period,
+    /// Those to which another service has sent something meanwhile.
+    pub dependencies: BTreeSet<String>,
+}
+
 /// One test of a report. Several may have the same name.
 #[derive(Debug, Clone)]
 pub struct Case {
     pub name: String,
     pub ending: Ending,
+    /// None unless the command marks the bounds of its tests.
+    pub activity: Option<Activity>,
 }
 
 #[derive(Debug, Default, Clone)]
@@ -70,7 +93,7 @@ pub fn cases_in(xml: &str) -> Vec<Case> {
         } else {
             Ending::Passed
         };
-        cases.push(Case { name: masked(&name).into(), ending });
+        cases.push(Case { name: masked(&name).into(), ending, activity: None });
     }
     cases
 }
@@ -99,6 +122,12 @@ impl Results {
     /// For each call: how long after the start of the pass it began.
     pub fn delays_of_calls(&self) -> Vec<Duration> {
         self.calls.iter().map(|call| call.began - self.began).collect()
+    }
+
+    pub fn time_of_calls(&self) -> Period {
+        let from = self.calls.first().map_or(self.began, |call| call.began);
+        let until = self.calls.last().and_then(|call| call.ended).unwrap_or(self.ended);
+        Period { from, until }
     }
 
     pub fn count_passed(&self) -> usize {
@@ -140,8 +169,8 @@ impl Results {
     #[cfg(test)]
     pub fn of_tests(tests: &str) -> Self {
         let case = |name: &str| match name.strip_prefix('!') {
-            Some(name) => Case { name: name.into(), ending: Ending::Failed("got 409".into()) },
-            None => Case { name: name.into(), ending: Ending::Passed },
+            Some(name) => Case { name: name.into(), ending: Ending::Failed("got 409".into()), activity: None },
+            None => Case { name: name.into(), ending: Ending::Passed, activity: None },
         };
         let exit = Some(Exit::Code(tests.contains('!').into()));
         Self { exit, cases: tests.split_whitespace().map(case).collect(), ..Self::default() }

@@ -13,6 +13,7 @@ use super::command::Start;
 use super::control::Interruptions;
 use super::results::Results;
 use super::schedule::passes_per_load;
+use super::suite::Suite;
 use super::{LINES_OF_OUTPUT, Tests};
 use crate::runner::last_lines;
 use crate::scenario::TEST_RUNNER;
@@ -27,8 +28,8 @@ const ONLY_DEPENDENCIES: &str = "the tests call only dependencies, and none of y
                                  their own process, no fault can show a bug of the running service";
 
 impl Tests {
-    /// Returns the baseline, and the time limit of a later pass.
-    pub(super) fn learn_baseline(&self, sim: &Sim) -> (Baseline, Duration) {
+    /// Returns the baseline, what each test uses, and the time limit of a later pass.
+    pub(super) fn learn_baseline(&self, sim: &Sim) -> (Baseline, Suite, Duration) {
         let run = || self.command.run(sim, Start::Suspending, FIRST_PASS_WITHIN, None);
         let mut first = self.first_pass(sim);
         let mut second = run();
@@ -49,18 +50,20 @@ impl Tests {
             mistake("the tests send nothing to any service, so no fault can reach them; name the tests of your API");
         }
 
-        let passes_when_cut_off = || {
+        let fail_when_cut_off = || {
             let cut_off = self.command.run(sim, Start::Copy, time_limit, Some(Interruptions::of_every_request()));
-            baseline.failures_in(&cut_off).is_empty()
+            baseline.failures_in(&cut_off)
         };
 
         // A pass proves nothing if the tests also pass when they cannot reach any service. Nor does such a copy.
-        let delays_of_copy = self.try_copy(sim, &baseline, [&first, &second], time_limit);
-        let delays_of_copy = delays_of_copy.filter(|_| !passes_when_cut_off());
-        if delays_of_copy.is_none() {
+        let mut delays_of_copy = self.try_copy(sim, &baseline, [&first, &second], time_limit);
+        let mut cut_off = if delays_of_copy.is_some() { fail_when_cut_off() } else { Vec::new() };
+        if cut_off.is_empty() {
+            delays_of_copy = None;
             self.command.drop_copies();
+            cut_off = fail_when_cut_off();
         }
-        if delays_of_copy.is_none() && passes_when_cut_off() {
+        if cut_off.is_empty() {
             if let Some(failed) = [&second, &first].into_iter().find(|results| !results.has_succeeded()) {
                 self.refuse_failing(sim, failed);
             }
@@ -71,8 +74,10 @@ impl Tests {
             baseline.delays_of_calls = delays;
         }
         self.require_chosen_tests(&baseline, &second);
-        self.warn_of_limits(sim, &baseline);
-        (baseline, time_limit)
+
+        let suite = Suite::of(&baseline, [&first, &second], &cut_off, |test| self.is_always_right(test));
+        self.warn_of_limits(sim, &baseline, &suite);
+        (baseline, suite, time_limit)
     }
 
     /// The first pass that succeeds, or else one in whose report as many tests have passed as in the one before.
@@ -145,14 +150,14 @@ impl Tests {
     }
 
     /// Warns of what the passes without faults have shown to limit a verdict.
-    fn warn_of_limits(&self, sim: &Sim, baseline: &Baseline) {
+    fn warn_of_limits(&self, sim: &Sim, baseline: &Baseline, suite: &Suite) {
         let left_out = Vec::from_iter(baseline.left_out().iter().map(|name| format!("`{}`", brief(name)))).join(", ");
         if !left_out.is_empty() {
             self.reporter
                 .warn(format!("these tests do not pass twice without any fault, so they are left out: {left_out}"));
         }
 
-        if passes_per_load(baseline.delays_of_calls.len()) == 1 {
+        if passes_per_load(baseline.delays_of_calls.len()) == 1 && !suite.has_parts() {
             let advice = "with a few tests that use each dependency, a hunt makes more runs";
             self.reporter.warn(format!("the tests are large, so they run only twice during the faults; {advice}"));
         }

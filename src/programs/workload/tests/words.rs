@@ -21,7 +21,7 @@ pub fn plain_words_of(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The words that two passes without faults have both used. Any other word is taken for a fresh ID, a token or a time.
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub struct Vocabulary(BTreeSet<String>);
 
 impl Vocabulary {
