@@ -32,6 +32,7 @@ mod files;
 mod http_services;
 mod hunts;
 mod images;
+mod large_suites;
 mod linux;
 mod losses;
 mod manifests;
