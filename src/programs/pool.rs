@@ -157,6 +157,7 @@ impl Pool {
             must_act: MustAct::of(&self.scenario, seed),
             recorded: self.scenario.recorded_at(seed).cloned(),
             is_canary: false,
+            is_only_run: false,
             has_storm: self.scenario.storm.is_some(),
             variation: None,
             small: None,
@@ -243,6 +244,9 @@ impl Pool {
 
     /// A run that finds a spin loop starts again, and so does one that has taken a job for a server.
     pub(crate) fn run_to_end(&self, mut order: Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {
+        order.is_only_run = alone.is_some_and(|outputs| outputs.is_only_run);
+        let alone = alone.filter(|outputs| !self.keeps_boot_of(&order, outputs));
+
         loop {
             let mut outcome = self.try_once(&order, alone, around);
             lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);
@@ -261,6 +265,12 @@ impl Pool {
                 _ => return outcome,
             }
         }
+    }
+
+    /// A single run with tests may need controls. It then runs in a fork too, unless it writes a file from its boot on.
+    fn keeps_boot_of(&self, order: &Order, outputs: &Outputs) -> bool {
+        let writes_file = outputs.trace.is_some() || outputs.report.is_some();
+        self.scenario.tests.is_some() && outputs.is_only_run && order.small.is_none() && !writes_file
     }
 
     fn try_once(&self, order: &Order, alone: Option<&Outputs>, around: &Surroundings) -> Outcome {

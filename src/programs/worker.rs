@@ -68,6 +68,8 @@ pub struct Order {
     pub recorded: Option<Recorded>,
     /// Whether the servers lose all their data before the checks.
     pub is_canary: bool,
+    /// Whether no other run can make up for the evidence that it lacks. The pool takes that from the [`Outputs`].
+    pub is_only_run: bool,
     /// Whether the scenario's storm follows the steps.
     pub has_storm: bool,
     /// Changes that storm.

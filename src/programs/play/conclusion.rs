@@ -183,6 +183,6 @@ impl Play<'_> {
         }
 
         let why_idle = order.must_act.judge(answer);
-        why_idle.or_else(|| answer.covered().missing().into_iter().next().filter(|_| self.is_only_run && !has_excuse))
+        why_idle.or_else(|| answer.covered().missing().into_iter().next().filter(|_| order.is_only_run && !has_excuse))
     }
 }

@@ -74,7 +74,6 @@ pub struct Play<'s> {
     is_skipped: bool,
     /// When the scenario's `for` is over.
     end_of_faults: Rc<Cell<Duration>>,
-    is_only_run: bool,
     is_trial: bool,
     pub facts: RefCell<Facts>,
     /// Any boot may become a canary, which has these until it has wiped the disks.
@@ -122,7 +121,6 @@ impl<'s> Play<'s> {
             load: Cell::new([SimTime::NEVER; 2]),
             is_skipped: false,
             end_of_faults: Rc::default(),
-            is_only_run: boot.alone.as_ref().is_some_and(|outputs| outputs.is_only_run),
             is_trial: boot.is_trial,
             facts: RefCell::default(),
             fresh_disks: RefCell::default(),
