@@ -66,7 +66,8 @@ unsafe fn free(block: *mut u8) {
 
 // SAFETY: each block is mimalloc's. A layout always has the same class, whose blocks are large and aligned enough for it.
 unsafe impl GlobalAlloc for Allocator {
-    #[inline]
+    // Inlined, these two would be compiled into the program, whose dev profile is not optimized.
+    #[inline(never)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let class = Class::of(layout);
         match class.and_then(recent::take) {
@@ -75,7 +76,7 @@ unsafe impl GlobalAlloc for Allocator {
         }
     }
 
-    #[inline]
+    #[inline(never)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: it is a block of this allocator with this layout, as the caller promises.
         unsafe {
