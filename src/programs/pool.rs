@@ -21,7 +21,7 @@ use crate::images::{Images, Shared, SharedPaths};
 use crate::play::boot_of;
 use crate::stage::COMPLETED;
 use crate::worker::{Boot, LIMITS, Order, REAPS, WORKER, judge_lost_run};
-use crate::workload::TestOrder;
+use crate::workload::{Choice, TestOrder};
 use crate::{Outcome, Scenario, Verdict};
 
 /// A run ends itself at its timeout, and tells its plan. One that has not answered this much later is killed.
@@ -165,7 +165,7 @@ impl Pool {
             cuts: self.scenario.cuts.clone(),
             timeout: self.timeout,
             avoided_kinds: BTreeSet::new(),
-            tests: TestOrder { only: only.unwrap_or_default(), ..TestOrder::default() },
+            tests: TestOrder { choice: Choice::of(only.unwrap_or_default()), ..TestOrder::default() },
             lasting_troubles: lock(&self.lasting_troubles).clone(),
             unnamed_jobs: BTreeSet::new(),
         }
@@ -217,7 +217,7 @@ impl Pool {
                     avoided_kinds: BTreeSet::new(),
                     tests: TestOrder {
                         control: Some(form),
-                        only: outcome.chosen_tests.clone(),
+                        choice: Choice::of(outcome.chosen_tests.clone()),
                         ..TestOrder::default()
                     },
                     ..order.clone()
@@ -238,6 +238,11 @@ impl Pool {
 
             if !is_excused {
                 return outcome;
+            }
+
+            // A few tests may fail by themselves, as when the test that cleans up after them is not among them.
+            if order.tests.excuses.is_late_without_faults && !outcome.chosen_tests.is_empty() {
+                order.tests = TestOrder { choice: Choice::Whole, ..TestOrder::default() };
             }
         }
     }

@@ -27,6 +27,7 @@ use crate::runner::STOPPED_EARLY;
 use crate::scenario::{System, plan_of, tests_of_plan};
 use crate::steering::{Steering, kinds_of};
 use crate::worker::Order;
+use crate::workload::Choice;
 use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
 
 /// So many failures with one signature are run again on ext4.
@@ -445,7 +446,7 @@ impl SystemUnderTest for Executables {
         }
 
         let mut own = self.pool.order(plan["seed"].as_u64()?);
-        own.tests.only = tests_of_plan(plan).ok()?;
+        own.tests.choice = Choice::of(tests_of_plan(plan).ok()?);
 
         let order = Order { steps: Some(steps), must_act: MustAct::Nothing, recorded: None, has_storm: false, ..own };
         Some(judged(self.pool.carry_out(order, None, &Surroundings::default())))

@@ -27,7 +27,7 @@ use crate::trace::{Digest, Rolling};
 /// Canaries come after so many storms, or at the end of a shorter hunt, so that they do not delay its first failures.
 const STORMS_BEFORE_CANARIES: usize = 100;
 /// A random first seed is a multiple of this. Such a seed begins a boot, and its storm has the whole of a large suite.
-const ROUND_SEED: u64 = 16;
+pub const ROUND_SEED: u64 = 16;
 
 /// What to hunt.
 pub struct Hunt<'a> {

@@ -50,7 +50,7 @@ pub use ext4::OnExt4;
 pub use failure::{Effort, Failure, Need, Shrunk, save_plan};
 pub use folder::{FailureFiles, File, Folders, Readme, report_shrunk};
 pub use header::{Header, SystemKind};
-pub use hunt::{Event, Hunt, Hunted, hunt};
+pub use hunt::{Event, Hunt, Hunted, ROUND_SEED, hunt};
 pub use known::read_known;
 pub use merge::{LoggedHunt, Merged, find_hunts, merge};
 pub use repeat::{Difference, REPEAT_EVERY, repeat};

@@ -39,16 +39,17 @@ pub struct Covered {
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
 struct TestsAtFaults {
     met: BTreeSet<String>,
-    /// How many tests could meet one.
+    /// How many tests seem to use that dependency.
     of: usize,
 }
 
 impl TestsAtFaults {
-    const MOST_NAMED: usize = 3;
+    const MOST_NAMED: usize = 2;
 
     fn sentence(&self, dependency: &str) -> String {
         let count = self.met.len();
-        let share = format!("{count} of {} met a fault of `{dependency}`", counted(self.of as u64, "test", "tests"));
+        let share =
+            format!("{count} of {} ran during a fault of `{dependency}`", counted(self.of as u64, "test", "tests"));
         if count >= self.of {
             return share;
         }

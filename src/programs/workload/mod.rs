@@ -34,7 +34,7 @@ use self::pages::Pages;
 use self::ports::Ports;
 use self::store::{Database, Failover, StoreWorkload};
 pub use self::store::{ID_FIELDS, TOKEN_FIELDS, content_type, placeholders, watchers};
-pub use self::tests::{Observed, Suspicion, TestOrder, Tests};
+pub use self::tests::{Choice, Observed, Suspicion, TestOrder, Tests};
 use crate::runner::Task;
 use crate::scenario::{self, System};
 use crate::stage::Stage;

@@ -8,14 +8,18 @@ const TESTS: &str = "tests: {service: web, copy: [tests], within: 5s, command: V
 
 fn large_shop(bugs: &str, variables: &str) -> Place {
     let place = shop(bugs, &[&TESTS.replace("VARIABLES", variables), STORM]);
-    let scenario = place.read("s.yaml").replace("{python3: [/usr/bin/python3, /usr/lib/python3.*]}", "[python3-pytest]");
-    place.with("s.yaml", &scenario).with("tests/test_many.py", include_str!("many_tests.py"))
+    let scenario =
+        place.read("s.yaml").replace("{python3: [/usr/bin/python3, /usr/lib/python3.*]}", "[python3-pytest]");
+    place
+        .with("s.yaml", &scenario)
+        .with("tests/test_many.py", include_str!("many_tests.py"))
+        .with("tests/test_optional.py", "import pytest\npytest.importorskip('absent')")
 }
 
 #[cfg_attr(feature = "all-tests", test)]
 fn a_sweep_says_which_runs_had_all_tests_and_which_tests_met_a_fault() {
     let told = large_shop("", "").exits(0, "run s.yaml --seeds 0..3");
-    assert_has(&told, &["60 tests passed again, in 1 of 3 runs", "of 10 tests met a fault of `db`"]);
+    assert_has(&told, &["60 tests passed again, in 1 of 3 runs", "of 10 tests ran during a fault of `db`"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
@@ -26,6 +30,12 @@ fn a_few_tests_find_the_bug_behind_a_dependency_and_their_plan_replays() {
     let plan = place.read("plan.yaml");
     assert!(plan.contains("test_visit[4]") && !plan.contains("test_visit[5]"), "{plan}");
     assert_has(&place.exits(11, "run plan.yaml"), &["identical to the recorded run"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn tests_that_need_the_clean_up_of_another_part_get_the_whole_suite() {
+    let told = large_shop("", "HAS_QUOTA=").exits(0, "run s.yaml --seed 25");
+    assert_has(&told, &["covered: 60 tests passed again"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

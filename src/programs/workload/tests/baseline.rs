@@ -70,7 +70,7 @@ type Statuses = [BTreeMap<String, Vec<Option<u16>>>; 2];
 
 /// What two passes of a few tests have shown, where that differs from the whole suite.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Part {
+pub struct Narrowing {
     tests: BTreeSet<String>,
     statuses: Statuses,
     delays_of_calls: Vec<Duration>,
@@ -141,25 +141,28 @@ impl Baseline {
     }
 
     /// None unless these passes have had only those tests, and each has done as well as in the whole suite.
-    pub fn part(&self, tests: &BTreeSet<String>, passes @ [first, second]: [&Results; 2]) -> Option<Part> {
-        let part = Part {
+    pub fn narrowing(&self, tests: &BTreeSet<String>, passes @ [first, second]: [&Results; 2]) -> Option<Narrowing> {
+        let narrowing = Narrowing {
             tests: tests.clone(),
             statuses: passes.map(|pass| self.statuses_of(pass)),
             delays_of_calls: second.delays_of_calls(),
             fewest_calls: first.calls.len().min(second.calls.len()),
         };
         let mut narrowed = self.clone();
-        narrowed.narrow_to(part.clone());
+        narrowed.narrow(narrowing.clone());
 
-        let is_usual = |pass| self.tallies_of(pass).keys().eq(tests) && narrowed.failures_in(pass).is_empty();
-        (passes.into_iter().all(is_usual) && part.fewest_calls > 0).then_some(part)
+        let is_usual = |pass: &Results| {
+            let own = BTreeSet::from_iter(pass.marked_tests().iter().map(|(name, _)| self.test_of(name)));
+            own == *tests && narrowed.failures_in(pass).is_empty()
+        };
+        passes.into_iter().all(is_usual).then_some(narrowing)
     }
 
-    pub fn narrow_to(&mut self, part: Part) {
-        self.usual.retain(|test, _| part.tests.contains(test));
-        self.usual_statuses = part.statuses;
-        self.delays_of_calls = part.delays_of_calls;
-        self.fewest_calls = part.fewest_calls;
+    pub fn narrow(&mut self, narrowing: Narrowing) {
+        self.usual.retain(|test, _| narrowing.tests.contains(test));
+        self.usual_statuses = narrowing.statuses;
+        self.delays_of_calls = narrowing.delays_of_calls;
+        self.fewest_calls = narrowing.fewest_calls;
     }
 
     /// What a test is known by in every pass.

@@ -18,7 +18,7 @@ use stormglass_lab::sim::{Client, mistake};
 use super::calls::Call;
 use super::control::Interruptions;
 use super::gateway::TestGateway;
-use super::plugin;
+use super::plugin::{self, Address};
 use super::results::{Case, Results, cases_in};
 use super::words::plain_words_of;
 use crate::runner::SLICE;
@@ -118,9 +118,9 @@ impl Command {
         self.suspension.take();
     }
 
-    /// From now on, each pass runs only the tests at these places of the suite, if the command can do that.
-    pub fn choose(&self, sim: &Sim, places: &[usize]) -> io::Result<()> {
-        plugin::choose(&*self.place.inspector(sim), places)
+    /// From now on, each pass runs only these tests, if the command can do that.
+    pub fn choose(&self, sim: &Sim, tests: &[Address<'_>]) -> io::Result<()> {
+        plugin::choose(&*self.place.inspector(sim), tests)
     }
 
     /// The pass is killed after `time_limit`.
@@ -175,12 +175,7 @@ impl Command {
         calls.sort_by_key(|call| call.began);
 
         let mut cases = self.take_reports(sim);
-        let activities = self.gateway.marks.take_activities();
-        if activities.len() == cases.len() {
-            for (case, activity) in cases.iter_mut().zip(activities) {
-                case.activity = Some(activity);
-            }
-        }
+        self.gateway.marks.end_pass(&mut cases);
 
         Some(Results {
             is_copy: running.is_copy,

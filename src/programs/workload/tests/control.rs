@@ -261,13 +261,29 @@ impl Suspicion {
     }
 }
 
+/// Which tests of a large suite a run takes.
+#[derive(Debug, Default, Clone, Serialize, Deserialize)]
+pub enum Choice {
+    /// Those of its seed if it has a storm, and otherwise all.
+    #[default]
+    BySeed,
+    Named(BTreeSet<String>),
+    Whole,
+}
+
+impl Choice {
+    /// That of a scenario or a plan with these tests in `tests.only`.
+    pub fn of(only: BTreeSet<String>) -> Self {
+        if only.is_empty() { Self::BySeed } else { Self::Named(only) }
+    }
+}
+
 /// What an order asks of the tests.
 #[derive(Debug, Default, Clone, Serialize, Deserialize)]
 pub struct TestOrder {
     pub control: Option<Control>,
     pub excuses: Excuses,
-    /// The tests that it takes from a large suite. Without any, a storm chooses them by its seed.
-    pub only: BTreeSet<String>,
+    pub choice: Choice,
 }
 
 #[cfg(test)]

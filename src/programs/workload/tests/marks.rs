@@ -8,8 +8,7 @@ use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::world::engine::World;
 
-use super::results::{Activity, Period};
-use crate::scenario::TEST_RUNNER;
+use super::results::{Activity, Case, Ending, Period};
 use crate::stage::Stage;
 
 struct Mark {
@@ -19,7 +18,7 @@ struct Mark {
 }
 
 pub struct Marks {
-    /// By dependency: the links that lead to it from other services, and from the tests.
+    /// By dependency: the links that lead to it from other services. The tests may call it too, only to clean it.
     links: BTreeMap<String, Vec<[HostId; 2]>>,
     of_pass: RefCell<Vec<Mark>>,
 }
@@ -30,7 +29,6 @@ impl Marks {
         let existing = sim.host_names();
         let mut hosts = stage.servers();
         hosts.retain(|host| existing.contains(host));
-        hosts.push(TEST_RUNNER.into());
 
         let mut links: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for dependency in scenario.dependencies.iter().flatten() {
@@ -50,8 +48,22 @@ impl Marks {
         self.of_pass.borrow_mut().push(mark);
     }
 
-    /// Ends a pass. Returns what has happened between each two of its marks.
-    pub fn take_activities(&self) -> Vec<Activity> {
+    /// Gives each test of a pass its activity, if the marks fit the report.
+    pub fn end_pass(&self, cases: &mut [Case]) {
+        let activities = self.take_activities();
+
+        // A report begins with the modules that have skipped themselves.
+        let Some(modules) = cases.len().checked_sub(activities.len()) else { return };
+        let (modules, tests) = cases.split_at_mut(modules);
+        if modules.iter().all(|module| module.ending == Ending::Skipped) {
+            for (test, activity) in tests.iter_mut().zip(activities) {
+                test.activity = Some(activity);
+            }
+        }
+    }
+
+    /// What has happened between each two marks.
+    fn take_activities(&self) -> Vec<Activity> {
         let mut activities = Vec::new();
 
         for [start, end] in self.of_pass.take().array_windows() {

@@ -44,7 +44,7 @@ use stormglass_lab::sim::Reporter;
 use self::baseline::{Baseline, TestFailure, WHOLE_COMMAND};
 use self::command::{Command, Start};
 use self::control::{Charge, Control, ControlPass, Judged, Repetition, Symptoms, WrongAnswer};
-pub use self::control::{Observed, Suspicion, TestOrder};
+pub use self::control::{Choice, Observed, Suspicion, TestOrder};
 use self::passes::{Course, Passes};
 use self::schedule::Schedule;
 use self::standing::{Pass, Standing};

@@ -6,15 +6,18 @@
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use stormglass_lab::__private::Lack;
+use stormglass_lab::__private::driver::ROUND_SEED;
+use stormglass_lab::__private::{Lack, PastFault};
 use stormglass_lab::Sim;
 use stormglass_lab::sim::mistake;
 
 use super::Tests;
-use super::baseline::Part;
+use super::baseline::Narrowing;
 use super::command::Start;
+use super::control::Choice;
+use super::results::{Case, Ending, Results};
 use super::standing::Pass;
-use super::suite::SEEDS_PER_WHOLE_SUITE;
+use super::suite::Selection;
 use crate::play::in_fork;
 use crate::stage::kernel;
 
@@ -29,44 +32,46 @@ fn passed_again(tests: usize) -> String {
 impl Tests {
     /// Call it before the load. It takes the tests that the order names, or else those of a storm's seed.
     pub fn take_part(&self, sim: &Sim, seed_of_storm: Option<u64>) {
-        let named = self.order.borrow().only.clone();
+        let choice = self.order.borrow().choice.clone();
         let suite = self.suite.borrow();
-        let choices = match seed_of_storm {
-            _ if !named.is_empty() => vec![named.clone()],
+        let candidates = match (&choice, seed_of_storm) {
+            (Choice::Named(tests), _) => vec![tests.clone()],
             // The objects of a control plane are compared with those of a run that has the whole suite.
-            Some(seed) if self.stage.scenario.control_plane.is_none() => suite.choices_of(seed),
+            (Choice::BySeed, Some(seed)) if self.stage.scenario.control_plane.is_none() => suite.candidates_of(seed),
             _ => Vec::new(),
         };
 
-        for tests in choices {
-            let Some(places) = suite.places_of(&tests) else { continue };
-            let Some(part) = self.try_part(sim, &tests, &places) else { continue };
+        for tests in candidates {
+            let Some(selection) = suite.select(&tests) else { continue };
+            let Some(narrowing) = self.try_alone(sim, &tests, &selection) else { continue };
 
-            self.command.choose(sim, &places).unwrap_or_else(|why| mistake(&format!("cannot choose tests: {why}")));
-            self.baseline.borrow_mut().narrow_to(part);
+            let is_chosen = self.command.choose(sim, &selection.addresses);
+            is_chosen.unwrap_or_else(|why| mistake(&format!("cannot choose a few tests: {why}")));
+            self.baseline.borrow_mut().narrow(narrowing);
             self.chosen.replace(tests);
             return;
         }
 
-        if !named.is_empty() {
-            self.reporter.warn("the tests in `tests.only` are gone, or cannot run alone; the whole suite runs".into());
+        if matches!(choice, Choice::Named(_)) {
+            let why = "the tests in `tests.only` are gone, cannot run alone, or also pass without the services";
+            self.reporter.warn(format!("{why}; the whole suite runs"));
         }
     }
 
-    /// None unless these tests pass twice without the others.
-    fn try_part(&self, sim: &Sim, tests: &BTreeSet<String>, places: &[usize]) -> Option<Part> {
+    /// None unless these tests pass twice without the others, and do as much as among them.
+    fn try_alone(&self, sim: &Sim, tests: &BTreeSet<String>, selection: &Selection<'_>) -> Option<Narrowing> {
         let trial = || {
-            self.command.choose(sim, places).ok()?;
+            self.command.choose(sim, &selection.addresses).ok()?;
             let run = || {
                 let results = self.command.run(sim, Start::Copy, self.time_limit.get(), None);
-                (results.cases.len() == places.len()).then_some(results)
+                selection.is_done_by(&results).then_some(results)
             };
-            self.baseline.borrow().part(tests, [&run()?, &run()?])
+            self.baseline.borrow().narrowing(tests, [&run()?, &run()?])
         };
 
-        // In a fork, a part that fails leaves nothing behind in the services.
-        let part = in_fork(&kernel(sim), || catch_unwind(AssertUnwindSafe(trial)).ok().flatten());
-        part.unwrap_or_else(|why| mistake(&format!("cannot try a part of the tests: {why}")))
+        // In a fork, tests that fail leave nothing behind in the services.
+        let narrowing = in_fork(&kernel(sim), || catch_unwind(AssertUnwindSafe(trial)).ok().flatten());
+        narrowing.unwrap_or_else(|why| mistake(&format!("cannot try a few tests alone: {why}")))
     }
 
     pub(super) fn note_recovery(&self, has_recovered: bool) {
@@ -79,41 +84,47 @@ impl Tests {
                 return covered.claim(&passed_again(whole), has_recovered, failing());
             }
 
-            let lack = Lack::optional(format!(
-                "the whole suite after the faults: a run has {size} of {whole} tests, and only a storm whose seed is a \
-                 multiple of {SEEDS_PER_WHOLE_SUITE} has all"
-            ));
+            let remedy = match self.order.borrow().choice {
+                Choice::Named(_) => "see `tests.only`".into(),
+                _ => format!("a storm whose seed is a multiple of {ROUND_SEED} has all"),
+            };
+            let lack = Lack::optional(format!("the whole suite: a run has {size} of {whole} tests; {remedy}"));
             covered.claim(&passed_again(whole), false, lack);
             covered.claim("the few tests of a run passed again", has_recovered, failing());
         });
     }
 
-    /// Where the bounds of a test are unknown, it counts for the time of its pass, and for every dependency.
     pub(super) fn note_tests_at_faults(&self, passes: &[Pass]) {
         let scenario = &self.stage.scenario;
         let baseline = self.baseline.borrow();
         let suite = self.suite.borrow();
-        let required = BTreeSet::from_iter(baseline.required());
         let faults = self.reporter.past_faults();
 
-        for dependency in scenario.dependencies.iter().flatten().filter(|_| !required.is_empty()) {
+        for dependency in scenario.dependencies.iter().flatten() {
             let is_its_host = |host: &String| scenario.deployment.service_of(host) == Some(dependency);
-            let own_faults = Vec::from_iter(faults.iter().filter(|fault| fault.hosts.iter().any(is_its_host)));
-            let users = suite.users_of(dependency);
+            let users = if suite.has_parts() { suite.users_of(dependency) } else { baseline.required().collect() };
 
             let mut met = BTreeSet::new();
-            for results in passes.iter().map(|pass| &pass.results) {
-                for case in &results.cases {
-                    let time = case.activity.as_ref().map_or_else(|| results.time_of_calls(), |own| own.time);
-                    if own_faults.iter().any(|fault| time.meets(fault)) {
-                        met.insert(baseline.test_of(&case.name));
-                    }
-                }
+            for fault in faults.iter().filter(|fault| fault.hosts.iter().any(is_its_host)) {
+                let cases = passes.iter().flat_map(|pass| cases_during(&pass.results, fault));
+                met.extend(cases.map(|case| baseline.test_of(&case.name)).filter(|test| users.contains(test)));
             }
-            met.retain(|test| required.contains(test) && users.as_ref().is_none_or(|users| users.contains(test)));
 
-            let all = users.map_or(self.whole_size.get(), |users| users.len());
-            self.reporter.note_covered(|covered| covered.add_tests_at_faults(dependency, met, all));
+            // Without the bounds of the tests, nobody can say that none has met a fault.
+            if suite.has_parts() || !met.is_empty() {
+                self.reporter.note_covered(|covered| covered.add_tests_at_faults(dependency, met, users.len()));
+            }
         }
     }
+}
+
+/// A test whose bounds are unknown counts if its whole pass lies within the fault, or if it has failed in a pass that
+/// has met the fault.
+fn cases_during<'r>(results: &'r Results, fault: &PastFault) -> impl Iterator<Item = &'r Case> {
+    let of_pass = results.time_of_calls();
+
+    results.cases.iter().filter(move |case| match &case.activity {
+        Some(activity) => activity.time.meets(fault),
+        None => of_pass.is_within(fault) || of_pass.meets(fault) && matches!(case.ending, Ending::Failed(_)),
+    })
 }

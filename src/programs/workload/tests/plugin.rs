@@ -4,6 +4,8 @@
 
 use std::io;
 
+use serde::Serialize;
+use serde_json::json;
 use stormglass_kernel::inspect::{Found, Inspector};
 use stormglass_kernel::runtime::paths_in;
 use stormglass_lab::Sim;
@@ -12,7 +14,7 @@ use crate::stage::Place;
 
 /// The plugin connects to this port of `localhost` before the first test, and after each test.
 pub const PORT_OF_MARKS: u16 = 47;
-/// It has the places of the chosen tests.
+/// It lists the chosen tests, in JSON.
 const CHOICE: &str = "/tmp/stormglass-chosen-tests";
 
 /// An installed package with an entry point. Unlike an option, that works with any `PYTHONPATH` and any other pytest.
@@ -39,8 +41,14 @@ pub fn install(sim: &Sim, place: &mut Place) {
     }
 }
 
-/// Each later pass runs only the tests at these places of the suite.
-pub fn choose(inspector: &dyn Inspector, places: &[usize]) -> io::Result<()> {
-    let words = Vec::from_iter(places.iter().map(ToString::to_string));
-    inspector.create(CHOICE, words.join(" ").as_bytes())
+/// How the plugin finds a test: by its name, or by its place in the suite if that name has a fresh ID.
+#[derive(Serialize)]
+pub struct Address<'s> {
+    pub name: &'s str,
+    pub place: usize,
+}
+
+/// Each later pass runs only these tests.
+pub fn choose(inspector: &dyn Inspector, tests: &[Address<'_>]) -> io::Result<()> {
+    inspector.create(CHOICE, json!(tests).to_string().as_bytes())
 }

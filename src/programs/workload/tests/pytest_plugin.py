@@ -6,6 +6,7 @@ It runs in the images of users, so it needs no more than Python 3.7.
 from __future__ import annotations
 
 import gc
+import json
 import os
 from _socket import socket
 from typing import Any
@@ -27,6 +28,23 @@ class Marks:
         mark()
 
 
+def name_in_report(item: Any) -> str:
+    path, bracket, parameters = str(item.nodeid).partition("[")
+    file, *names = path.split("::")
+    module = file[: -len(".py")] if file.endswith(".py") else file
+    return ".".join([module.replace("/", "."), *names]) + bracket + parameters
+
+
+def chosen_of(items: list[Any]) -> list[Any]:
+    """The order of the tests may differ at each start, so a place counts only for a name that is gone."""
+    with open(CHOICE, encoding="utf-8") as file:
+        choice = json.load(file)
+
+    places = {name_in_report(item): place for place, item in enumerate(items)}
+    chosen = {places.get(test["name"], test["place"]) for test in choice}
+    return [item for place, item in enumerate(items) if place in chosen]
+
+
 def pytest_runtestloop(session: Any) -> None:
     # Python would otherwise visit all modules whenever it collects garbage, and again when it exits.
     gc.freeze()
@@ -40,7 +58,5 @@ def pytest_runtestloop(session: Any) -> None:
     session.config.pluginmanager.register(Marks())
 
     if os.path.exists(CHOICE):
-        with open(CHOICE) as file:
-            chosen = {int(word) for word in file.read().split()}
-        session.items[:] = [item for place, item in enumerate(session.items) if place in chosen]
+        session.items[:] = chosen_of(session.items)
         session.testscollected = len(session.items)

@@ -30,6 +30,10 @@ impl Period {
     pub fn meets(self, fault: &PastFault) -> bool {
         fault.from.elapsed() <= self.until && self.from <= fault.until.elapsed()
     }
+
+    pub fn is_within(self, fault: &PastFault) -> bool {
+        fault.from.elapsed() <= self.from && self.until <= fault.until.elapsed()
+    }
 }
 
 /// What the simulator has seen of one test.
@@ -128,6 +132,16 @@ impl Results {
         let from = self.calls.first().map_or(self.began, |call| call.began);
         let until = self.calls.last().and_then(|call| call.ended).unwrap_or(self.ended);
         Period { from, until }
+    }
+
+    /// The tests whose bounds are known, in the order in which they have run.
+    pub fn marked_tests(&self) -> Vec<(&str, &Activity)> {
+        self.cases.iter().filter_map(|case| Some((&*case.name, case.activity.as_ref()?))).collect()
+    }
+
+    pub fn count_calls_in(&self, time: Period) -> usize {
+        let before = |time| self.calls.partition_point(|call| call.began < time);
+        before(time.until) - before(time.from)
     }
 
     pub fn count_passed(&self) -> usize {
