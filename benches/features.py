@@ -95,12 +95,25 @@ ROWS = [
         f"assess {MANIFESTS}/goosefs/dataset.yaml {MANIFESTS}/goosefs/runtime.yaml --seeds 0..1 --only leader-killed",
         f"assess {MANIFESTS}/goosefs/dataset.yaml {MANIFESTS}/goosefs/runtime.yaml --seeds 0..1",
     ),
+    Row(
+        "cache: shrink",
+        "shrink goosefs-leader-crash.yaml --jobs 1 --out small.yaml --for 1h",
+        "shrink goosefs-leader-pod-deleted.yaml --jobs 1 --out small.yaml --for 1h",
+    ),
+    Row(
+        "cache: shell",
+        "shell goosefs-leader-crash --seed 31 --at 30s -c 'goosefs fs masterInfo'",
+        "shell jindo-storm-on-kubernetes --seed 31 --at 120s -c 'kubectl get pods'",
+    ),
+    of_application("new", "new shop --from SIZE/compose-correct.yaml --tests 'python3 -m pytest tests'"),
     of_application("run", "run SIZE/correct.yaml --seed 31"),
     of_application("check", "check SIZE/correct.yaml --seed 31"),
     of_application("hunt of 4 storms", "hunt SIZE/correct.yaml --seeds 32..36 --jobs 1"),
+    of_application("enumerate", "enumerate SIZE/correct.yaml --seed 31 --shard 1/2 --jobs 1"),
     of_application("run that fails", "run SIZE/forgetful.yaml", codes=(11,)),
     of_application("shrink", "shrink SIZE/forgetful.yaml --jobs 1 --out small.yaml --for 1h"),
     of_application("explain", "explain SIZE/forgetful.yaml --jobs 1 --runs 2"),
+    of_application("script", "script SIZE/forgetful.yaml --out shop.py"),
     of_application("shell", "shell SIZE/forgetful.yaml --at end --host db -c 'redis-cli ping'"),
     Row("cargo test: scenario files", "cargo test --package cache-failover", "cargo test --test scenarios"),
     Row("cargo test: Rust services", "cargo test --package openraft-log", "cargo test --package replicated-kv"),
@@ -143,6 +156,13 @@ def write_application(folder: Path, tests: int) -> None:
         (folder / f"{name}.yaml").write_text(json.dumps(scenario | faults))
 
 
+def write_failing_caches(folder: Path) -> None:
+    """Each is a built-in scenario, with a last step that fails."""
+    for name in ("goosefs-leader-crash.yaml", "goosefs-leader-pod-deleted.yaml"):
+        text = (CHECKOUT / "scenarios" / name).read_text().replace("- manifests/", f"- {MANIFESTS}/")
+        (folder / name).write_text(text + "  - expect: {output: {contains: [nothing prints this]}}\n")
+
+
 def cpu_seconds(program: str, command: str, codes: tuple[int, ...], folder: Path) -> float:
     words = shlex.split(command)
     if words[0] == "cargo":
@@ -176,6 +196,7 @@ def main(program: str, *names: str) -> None:
             with tempfile.TemporaryDirectory() as scratch:
                 write_application(Path(scratch, "few"), FEW_TESTS)
                 write_application(Path(scratch, "many"), MANY_TESTS)
+                write_failing_caches(Path(scratch))
                 times.append(cpu_seconds(os.path.abspath(program), command, row.codes, Path(scratch)))
         print(f"{row.name:32} {times[0]:8.1f} {times[1]:8.1f}", flush=True)
 
