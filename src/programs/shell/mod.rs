@@ -25,6 +25,7 @@ pub use self::lines::complete;
 pub(crate) use self::replay::serve;
 use crate::pool::{Pool, worker_command};
 use crate::worker::{Boot, Order};
+use crate::workload::Choice;
 use crate::{Outputs, Scenario, Verdict};
 
 /// The time after the end of any run.
@@ -144,7 +145,15 @@ impl Shell {
         let mut order = pool.order(seed);
         // Only a plan knows the spin loops that its run cuts.
         if !pool.scenario.is_plan() || pool.scenario.seed != Some(seed) {
-            let outcome = pool.run_to_end(order.clone(), Some(&Outputs::default()), &Surroundings::default());
+            let mut outcome = pool.run_to_end(order.clone(), Some(&Outputs::default()), &Surroundings::default());
+
+            // Only the controls tell whether `run` reports this run, or one with the whole suite.
+            if outcome.suspicion.is_some() && !outcome.chosen_tests.is_empty() {
+                outcome = pool.carry_out(order.clone(), None, &Surroundings::default());
+                if outcome.chosen_tests.is_empty() {
+                    order.tests.choice = Choice::Whole;
+                }
+            }
             if outcome.verdict == Verdict::BadInput && outcome.trace_hash().is_empty() {
                 return Err(outcome.message);
             }
