@@ -34,6 +34,7 @@ mod hunts;
 mod images;
 mod large_suites;
 mod linux;
+mod loader;
 mod losses;
 mod manifests;
 mod messages;

@@ -344,13 +344,15 @@ impl Process {
         path: Vec<u8>,
         [args, environment]: [Ptr; 2],
     ) -> Result {
-        *context = self.load(&path, texts(args)?, texts(environment)?).await?;
+        let (first_context, addresses) = self.load(&path, texts(args)?, texts(environment)?).await?;
+        *context = first_context;
 
         let exe = self.exe();
         let others = exe.threads.replace([(self.pid, thread.clone())].into());
         others.values().filter(|other| !Rc::ptr_eq(other, thread)).for_each(|other| other.abort(self));
         thread.id.set(self.pid);
-        drop((thread.stack.take(), thread.frames.take(), thread.clear_at_exit.take()));
+        drop((thread.stack.take(), thread.frames.take()));
+        addresses.give_to(thread);
         thread.handled_crash.set(None);
         self.scheduler.end_start();
         exe.family.exit_signal.set(libc::SIGCHLD);

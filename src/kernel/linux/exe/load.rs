@@ -1,12 +1,16 @@
 //! Loads a program into a new address space. The simulator does that itself, so it decides on addresses, `AT_RANDOM` and the vDSO.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use libc::{PROT_READ, PROT_WRITE};
+use stormglass_lab::trace::{Digest, Rolling};
 use stormglass_lab::world::disk::Attributes;
 
+use super::loaded::{Mapped, ThreadAddresses};
 use crate::image::Opened;
 use crate::image::elf::Elf;
+use crate::linux::credentials::Ids;
 use crate::linux::memory::{Memory, PAGE};
 use crate::linux::process::{Process, Program};
 use crate::linux::{Errno, Error, Result, require};
@@ -18,6 +22,11 @@ const HEAP_AT: usize = 0x5600_0000_0000;
 const LOADER_AT: usize = 0x6fff_8000_0000;
 const VDSO_AT: usize = 0x6fff_c000_0000;
 const STACK_END: usize = 0x6fff_ff80_0000;
+/// The addresses of the loader's code.
+pub const LOADER: Range<usize> = LOADER_AT..VDSO_AT;
+const RANDOM_BYTES: usize = 16;
+/// The bytes of `AT_RANDOM` are the last text of the first stack. Their NUL and one word follow them.
+pub const RANDOM_AT: usize = STACK_END - 8 - 1 - RANDOM_BYTES;
 /// The stack has the size of its limit, within these bounds.
 const STACK_SIZES: [u64; 2] = [8 << 20, 1000 << 20];
 /// Scripts whose interpreter is a script.
@@ -31,6 +40,22 @@ struct File {
     data: Opened,
     /// The user and the group that its set-ID bits give to its process.
     set_ids: [Option<u32>; 2],
+}
+
+/// What a program starts with.
+struct Start<'n> {
+    name: &'n [u8],
+    file: File,
+    elf: Elf,
+    loader: Option<(File, Elf)>,
+    args: Vec<Vec<u8>>,
+    environment: Vec<Vec<u8>>,
+    /// Of its user and its group.
+    ids: [Ids; 2],
+}
+
+fn with_elf(file: File) -> Result<(File, Elf)> {
+    Elf::read(&file.data).map(|elf| (file, elf)).ok_or(NO_PROGRAM)
 }
 
 /// Maps the segments, and returns what was added to their addresses.
@@ -114,21 +139,82 @@ impl Process {
         Err(Errno(libc::ELOOP))
     }
 
-    /// Replaces the memory of the process, and returns the context of its first thread. After an error the process is unchanged.
-    pub(super) async fn load(&self, name: &[u8], args: Vec<Vec<u8>>, environment: Vec<Vec<u8>>) -> Result<Context> {
-        let read = |file: File| Elf::read(&file.data).map(|elf| (file, elf)).ok_or(NO_PROGRAM);
+    /// Replaces the memory of the process, and returns the context of its first thread, with what that thread has told
+    /// the kernel. After an error the process is unchanged.
+    pub(super) async fn load(
+        &self,
+        name: &[u8],
+        args: Vec<Vec<u8>>,
+        environment: Vec<Vec<u8>>,
+    ) -> Result<(Context, ThreadAddresses)> {
         let (file, args) = self.interpret(name.into(), args).await?;
-        let (file, elf) = read(file)?;
+        let (file, elf) = with_elf(file)?;
         let loader = match &elf.interpreter {
-            Some(path) => Some(read(self.open_program(path.as_bytes()).await?)?),
+            Some(path) => Some(with_elf(self.open_program(path.as_bytes()).await?)?),
             None => None,
         };
-        let vdso = read(File { path: "[vdso]".into(), data: Opened::Memory(VDSO.into()), set_ids: [None; 2] })?;
+
+        let credentials = self.credentials.borrow().after_exec(file.set_ids);
+        let start = Start { name, file, elf, loader, args, environment, ids: credentials.ids };
+        let mut random = [0; RANDOM_BYTES];
+        self.entropy.borrow_mut().fill(&mut random);
+
+        let digest = self.digest_of(&start);
+        let (mapped, watch) = match self.copy_of_loaded(digest, &random)? {
+            Some(copy) => (copy, None),
+            None => {
+                let files = start.loader.as_ref().map(|(loader, _)| [&*start.file.path, &loader.path]);
+                (self.map_program(&start, &random)?, files.and_then(|files| self.watch_loader(digest, files)))
+            }
+        };
+
+        let Start { file, args, environment, .. } = start;
+        let args = args.iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
+        let environment = environment.iter().flat_map(|entry| entry.iter().copied().chain([0])).collect();
+        let name = String::from_utf8_lossy(name).rsplit('/').next().map(String::from);
+        self.program.replace(Program { path: file.path, name, args, environment });
+        self.credentials.replace(credentials);
+        self.release_all_robust_futexes();
+        self.memory.replace(Rc::new(mapped.memory));
+        self.exe().watch.replace(watch);
+        Ok((mapped.context, mapped.thread))
+    }
+
+    /// It covers all that a loader gets from the kernel, apart from its files. Their device numbers depend on the host.
+    fn digest_of(&self, start: &Start<'_>) -> Digest {
+        let mut rolling = Rolling::default();
+        rolling.word(self.host().0.into());
+        rolling.bytes(start.name);
+        rolling.bytes(start.file.path.as_bytes());
+        rolling.bytes(start.loader.as_ref().map_or("", |(loader, _)| &loader.path).as_bytes());
+
+        for list in [&start.args, &start.environment] {
+            rolling.word(list.len() as u64);
+            for text in list {
+                rolling.bytes(text);
+            }
+        }
+        for ids in start.ids {
+            rolling.word(ids.real.into());
+            rolling.word(ids.effective.into());
+        }
+        for resource in [libc::RLIMIT_STACK, libc::RLIMIT_AS, libc::RLIMIT_DATA, libc::RLIMIT_NOFILE] {
+            for limit in self.limit(resource) {
+                rolling.word(limit);
+            }
+        }
+        rolling.digest()
+    }
+
+    /// A new address space, in which the program or its loader is about to begin.
+    fn map_program(&self, start: &Start<'_>, random: &[u8]) -> Result<Mapped> {
+        let Start { name, file, elf, loader, args, environment, ids } = start;
+        let vdso = with_elf(File { path: "[vdso]".into(), data: Opened::Memory(VDSO.into()), set_ids: [None; 2] })?;
 
         let (space, mut context) = self.on_machine(Space::new())?;
         let memory = Memory::new(space);
         let space = memory.space.as_ref().ok_or(NO_PROGRAM)?;
-        let base = map(&memory, space, &file, &elf, PROGRAM_AT)?;
+        let base = map(&memory, space, file, elf, PROGRAM_AT)?;
         let loader_base =
             loader.as_ref().map(|(file, elf)| map(&memory, space, file, elf, LOADER_AT)).transpose()?.unwrap_or(0);
         map(&memory, space, &vdso.0, &vdso.1, VDSO_AT)?;
@@ -141,10 +227,7 @@ impl Process {
             elf.loaded().find(|segment| (segment.offset..segment.offset + segment.stored).contains(&elf.headers));
         let headers = holder.map_or(0, |segment| base + segment.address + elf.headers - segment.offset);
         let entry = base.wrapping_add(elf.entry);
-        let credentials = self.credentials.borrow().after_exec(file.set_ids);
-        let [user, group] = credentials.ids;
-        let mut random = [0; 16];
-        self.entropy.borrow_mut().fill(&mut random);
+        let [user, group] = *ids;
         let auxiliary = vec![
             [libc::AT_SYSINFO_EHDR, VDSO_AT as u64],
             [libc::AT_PAGESZ, PAGE as u64],
@@ -163,18 +246,11 @@ impl Process {
         memory.auxiliary.replace(
             auxiliary.iter().chain(&[[libc::AT_NULL, 0]]).flatten().flat_map(|word| word.to_ne_bytes()).collect(),
         );
-        let extra = [(libc::AT_EXECFN, name), (libc::AT_PLATFORM, b"x86_64"), (libc::AT_RANDOM, &random)];
-        context.registers[RSP] = write_stack(space, [&args, &environment], extra, auxiliary)?;
-        context.registers[RIP] = loader.map_or(entry, |(_, elf)| loader_base.wrapping_add(elf.entry));
+        let extra = [(libc::AT_EXECFN, *name), (libc::AT_PLATFORM, b"x86_64"), (libc::AT_RANDOM, random)];
+        context.registers[RSP] = write_stack(space, [args, environment], extra, auxiliary)?;
+        context.registers[RIP] = loader.as_ref().map_or(entry, |(_, elf)| loader_base.wrapping_add(elf.entry));
         context.registers[FLAGS] = FIRST_FLAGS;
-        let args = args.iter().map(|arg| String::from_utf8_lossy(arg).into()).collect();
-        let environment = environment.iter().flat_map(|entry| entry.iter().copied().chain([0])).collect();
-        let name = String::from_utf8_lossy(name).rsplit('/').next().map(String::from);
-        self.program.replace(Program { path: file.path, name, args, environment });
-        self.credentials.replace(credentials);
-        self.release_all_robust_futexes();
-        self.memory.replace(Rc::new(memory));
-        Ok(context)
+        Ok(Mapped { memory, context, thread: ThreadAddresses::default() })
     }
 
     pub(super) fn brk(&self, wanted: usize) -> usize {

@@ -7,6 +7,7 @@ mod ends;
 mod family;
 mod frame;
 mod load;
+mod loaded;
 mod pidfd;
 mod shortcuts;
 mod signal;
@@ -28,6 +29,7 @@ use std::task::Waker;
 use stormglass_lab::base::{HostId, Seed, Stream};
 
 use self::family::Family;
+use self::loaded::{Loaded, Watch};
 use self::signal::Signals;
 use self::stopping::Stopping;
 pub use self::supervised::Supervised;
@@ -57,8 +59,9 @@ pub struct Executables {
     memory_checked: Cell<u64>,
     /// The one that is being served.
     current: RefCell<Weak<Process>>,
-    /// The memories of the suspended commands.
-    suspended: RefCell<Vec<Weak<Memory>>>,
+    loaded: Loaded,
+    /// The memories that no living process has: those of the suspended commands, and of the loaded programs.
+    kept: RefCell<Vec<Weak<Memory>>>,
     remains: core_file::Remains,
     ended: RefCell<BTreeMap<HostId, Vec<EndedProcess>>>,
 }
@@ -71,7 +74,8 @@ impl Executables {
             turns: Cell::new(0),
             memory_checked: Cell::new(0),
             current: RefCell::default(),
-            suspended: RefCell::default(),
+            loaded: Loaded::default(),
+            kept: RefCell::default(),
             remains: core_file::Remains::default(),
             ended: RefCell::default(),
         }
@@ -79,6 +83,13 @@ impl Executables {
 
     pub(super) fn living(&self) -> Vec<Rc<Process>> {
         self.all.borrow().values().filter_map(Weak::upgrade).collect()
+    }
+
+    /// A fork of the simulation gets its own copy of this memory, as of those of the living processes.
+    fn keep_through_forks(&self, memory: &Rc<Memory>) {
+        let mut kept = self.kept.borrow_mut();
+        kept.retain(|other| other.strong_count() > 0);
+        kept.push(Rc::downgrade(memory));
     }
 
     fn next_seed(&self) -> Seed {
@@ -95,6 +106,8 @@ struct Exe {
     signals: Signals,
     timers: Timers,
     family: Family,
+    /// Until its loader is done, if the result is to be kept.
+    watch: RefCell<Option<Watch>>,
     is_older_than_faults: bool,
     /// Whether it has accepted a connection.
     has_accepted: Cell<bool>,
@@ -222,8 +235,8 @@ impl Kernel {
         let mut mirrors = Vec::new();
 
         // The child of a `vfork` has its parent's.
-        let suspended = Vec::from_iter(self.executables.suspended.borrow().iter().filter_map(Weak::upgrade));
-        for memory in self.executables.living().iter().map(|process| process.memory()).chain(suspended) {
+        let kept = Vec::from_iter(self.executables.kept.borrow().iter().filter_map(Weak::upgrade));
+        for memory in self.executables.living().iter().map(|process| process.memory()).chain(kept) {
             if !memories.iter().any(|known| Rc::ptr_eq(known, &memory)) {
                 memory.branch(&mut mirrors)?;
                 memories.push(memory);
@@ -312,7 +325,11 @@ impl Process {
             .load(self.find_program(name).as_bytes(), args, environment.into_iter().map(Vec::from).collect())
             .await
         {
-            Ok(context) => self.start_thread(Thread::new(self.pid), context),
+            Ok((context, addresses)) => {
+                let thread = Thread::new(self.pid);
+                addresses.give_to(&thread);
+                self.start_thread(thread, context);
+            }
             Err(error) => {
                 let why = match error {
                     Errno(libc::ENOENT) => "the image lacks it, the interpreter of its `#!` line, or its loader; add that to the image's `paths`".into(),

@@ -136,8 +136,9 @@ impl Suspended {
             }
         }
 
-        let memories = members.iter().map(|member| Rc::downgrade(&member.process.memory()));
-        root.kernel.executables.suspended.borrow_mut().extend(memories);
+        for member in &members {
+            root.kernel.executables.keep_through_forks(&member.process.memory());
+        }
 
         let lengths_of_files = lengths_of_files(&*root.kernel.inspect(root.host(), Settings::clone(&settings)));
         Some(Self { members, at: root.kernel.world.now(), offsets, lengths_of_files })

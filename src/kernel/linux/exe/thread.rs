@@ -11,6 +11,7 @@ use stormglass_lab::rt::time::sleep;
 
 use super::core_file::Registers;
 use super::crash::Handled;
+use super::loaded::Call;
 use super::shortcuts::Habits;
 use super::signal::Pending;
 use super::spin::{Spins, Stop, Throttle};
@@ -240,6 +241,7 @@ impl Process {
         }
         context.registers[RAX] = self.conclude(thread.id.get(), number, args, result) as u64;
         habits.note(number, args, context.registers[RAX] as i64);
+        self.follow_loader(thread, context, Call { number, args, result });
     }
 
     /// Whether an interrupted call begins again, as signal(7) lists them.

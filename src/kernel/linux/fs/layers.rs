@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use libc::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
 use stormglass_lab::rt::backend::{FileKind, Files};
-use stormglass_lab::trace::Rolling;
+use stormglass_lab::trace::{Digest, Rolling};
 use stormglass_lab::world::disk::{Attributes, DiskConfig, DiskId, FileId, Timing};
 
 use super::path::parent;
@@ -32,6 +32,15 @@ pub enum Fixed {
     Device(Device),
     /// A descriptor that has no path.
     Open(Rc<Description>),
+}
+
+/// What is at a path, unless that is a file which a program or a fault can change in its place.
+#[derive(PartialEq, Eq)]
+pub enum ImagePath {
+    Missing,
+    Directory,
+    /// With its resolved path, and the digest of its content.
+    File(String, Digest),
 }
 
 pub struct Node {
@@ -186,6 +195,22 @@ impl Process {
         match self.disk_node(path) {
             Err(MISSING) => self.lower(path).ok_or(MISSING),
             other => other,
+        }
+    }
+
+    /// None for a file on a disk or a FUSE mount, and for one that the process may not read.
+    pub(in crate::linux) fn path_in_image(&self, path: &[u8]) -> Option<ImagePath> {
+        let resolved = self.start_of(libc::AT_FDCWD, path).and_then(|start| self.resolve_from(&start, path, true));
+
+        match resolved.and_then(|path| Ok((self.node_at(&path)?, path))) {
+            Err(MISSING) => Some(ImagePath::Missing),
+            Ok((node, _)) if node.is_directory() => Some(ImagePath::Directory),
+            Ok((node, path)) => {
+                let Some(Fixed::File(data)) = &node.fixed else { return None };
+                self.check_access(&node, &path, libc::R_OK).ok()?;
+                Some(ImagePath::File(path, data.digest))
+            }
+            Err(_) => None,
         }
     }
 

@@ -31,7 +31,7 @@ pub use self::directory::Directory;
 pub use self::file::{File, FixedFile};
 pub use self::fuse::{Caller, Filesystems, FuseDevice, FuseFile, MountList};
 pub use self::inotify::Watchers;
-pub use self::layers::{MISSING, Node};
+pub use self::layers::{ImagePath, MISSING, Node};
 pub use self::locks::Locks;
 pub use self::mirror::{Mirror, Mirrors};
 pub use self::path::{Location, Place};
