@@ -43,6 +43,12 @@ starts
 mkdir /tmp/new && cp /release-2.so /tmp/new/librelease.so && starts
 cat /old/librelease.so >/tmp/new/librelease.so && starts
 rm /tmp/new/librelease.so && starts
+
+# With no free descriptor, the loader cannot open a library.
+limited() { sh -c "exec $1; ulimit -n 5; exec /program" >/dev/null 2>&1; }
+for _ in 1 2 3; do limited '3<&0'; done
+if limited '3<&0 4<&0'; then exit 1; fi
+
 cp /release-2.so /old/librelease.so && starts
 
 test "$(cut -c 9 /tmp/out | tr -d '\n')" = 11112222111111112222

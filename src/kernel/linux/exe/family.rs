@@ -344,7 +344,7 @@ impl Process {
         path: Vec<u8>,
         [args, environment]: [Ptr; 2],
     ) -> Result {
-        let (first_context, addresses) = self.load(&path, texts(args)?, texts(environment)?).await?;
+        let (first_context, setup) = self.load(&path, texts(args)?, texts(environment)?).await?;
         *context = first_context;
 
         let exe = self.exe();
@@ -352,7 +352,7 @@ impl Process {
         others.values().filter(|other| !Rc::ptr_eq(other, thread)).for_each(|other| other.abort(self));
         thread.id.set(self.pid);
         drop((thread.stack.take(), thread.frames.take()));
-        addresses.give_to(thread);
+        setup.give_to(thread);
         thread.handled_crash.set(None);
         self.scheduler.end_start();
         exe.family.exit_signal.set(libc::SIGCHLD);

@@ -7,7 +7,7 @@ use libc::{PROT_READ, PROT_WRITE};
 use stormglass_lab::trace::{Digest, Rolling};
 use stormglass_lab::world::disk::Attributes;
 
-use super::loaded::{Mapped, ThreadAddresses};
+use super::loaded::{Mapped, ThreadSetup};
 use crate::image::Opened;
 use crate::image::elf::Elf;
 use crate::linux::credentials::Ids;
@@ -146,7 +146,7 @@ impl Process {
         name: &[u8],
         args: Vec<Vec<u8>>,
         environment: Vec<Vec<u8>>,
-    ) -> Result<(Context, ThreadAddresses)> {
+    ) -> Result<(Context, ThreadSetup)> {
         let (file, args) = self.interpret(name.into(), args).await?;
         let (file, elf) = with_elf(file)?;
         let loader = match &elf.interpreter {
@@ -180,7 +180,7 @@ impl Process {
         Ok((mapped.context, mapped.thread))
     }
 
-    /// It covers all that a loader gets from the kernel, apart from its files. Their device numbers depend on the host.
+    /// Two starts with the same digest give a loader the same inputs, apart from its files. Their devices depend on the host.
     fn digest_of(&self, start: &Start<'_>) -> Digest {
         let mut rolling = Rolling::default();
         rolling.word(self.host().0.into());
@@ -246,11 +246,12 @@ impl Process {
         memory.auxiliary.replace(
             auxiliary.iter().chain(&[[libc::AT_NULL, 0]]).flatten().flat_map(|word| word.to_ne_bytes()).collect(),
         );
+        // `RANDOM_AT` relies on this order.
         let extra = [(libc::AT_EXECFN, *name), (libc::AT_PLATFORM, b"x86_64"), (libc::AT_RANDOM, random)];
         context.registers[RSP] = write_stack(space, [args, environment], extra, auxiliary)?;
         context.registers[RIP] = loader.as_ref().map_or(entry, |(_, elf)| loader_base.wrapping_add(elf.entry));
         context.registers[FLAGS] = FIRST_FLAGS;
-        Ok(Mapped { memory, context, thread: ThreadAddresses::default() })
+        Ok(Mapped { memory, context, thread: ThreadSetup::default() })
     }
 
     pub(super) fn brk(&self, wanted: usize) -> usize {

@@ -325,9 +325,9 @@ impl Process {
             .load(self.find_program(name).as_bytes(), args, environment.into_iter().map(Vec::from).collect())
             .await
         {
-            Ok((context, addresses)) => {
+            Ok((context, setup)) => {
                 let thread = Thread::new(self.pid);
-                addresses.give_to(&thread);
+                setup.give_to(&thread);
                 self.start_thread(thread, context);
             }
             Err(error) => {

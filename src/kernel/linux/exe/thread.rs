@@ -45,6 +45,8 @@ pub struct Thread {
     pub owes_child_a_turn: Cell<bool>,
     /// While its command waits for its suspension: the registers with which the call that it is in would begin again.
     pub before_call: RefCell<Option<Context>>,
+    /// The calls of a loader that its start has skipped, and whose time has yet to pass.
+    pub skipped_calls: Cell<u32>,
     /// How often its task has been polled. While that number stays, nothing else has run.
     pub polls: Cell<u64>,
 }
@@ -104,6 +106,7 @@ impl Process {
         let mut answered = Vec::new();
 
         loop {
+            self.spend_time_of_calls(thread.skipped_calls.take()).await;
             self.handle_signals(&thread, &mut context);
             if self.has_ended() {
                 return;
@@ -171,9 +174,23 @@ impl Process {
             if owes_child_a_turn {
                 sleep(TURN_OF_CHILD).await;
             }
-            if self.has_rivals() && scheduler.preempts() && !scheduler.is_starting(world.now()) {
-                scheduler.preempt(world.now(), true).await;
-            }
+            self.preempt_by_chance().await;
+        }
+    }
+
+    async fn preempt_by_chance(&self) {
+        let now = self.kernel.world.now();
+        if self.has_rivals() && self.scheduler.preempts() && !self.scheduler.is_starting(now) {
+            self.scheduler.preempt(now, true).await;
+        }
+    }
+
+    /// A copy of a start must be late as often as a fresh start is, or races with its parent would not show.
+    async fn spend_time_of_calls(&self, calls: u32) {
+        for _ in 0..calls {
+            self.wait_if_slow().await;
+            self.scheduler.charge(self.kernel.world.now(), 0).await;
+            self.preempt_by_chance().await;
         }
     }
 

@@ -39,8 +39,8 @@ pub enum Fixed {
 pub enum ImagePath {
     Missing,
     Directory,
-    /// With its resolved path, and the digest of its content.
-    File(String, Digest),
+    /// With its resolved path, its inode, and the digest of its content.
+    File(String, FileId, Digest),
 }
 
 pub struct Node {
@@ -208,7 +208,7 @@ impl Process {
             Ok((node, path)) => {
                 let Some(Fixed::File(data)) = &node.fixed else { return None };
                 self.check_access(&node, &path, libc::R_OK).ok()?;
-                Some(ImagePath::File(path, data.digest))
+                Some(ImagePath::File(path, node.id, data.digest))
             }
             Err(_) => None,
         }
