@@ -1,4 +1,4 @@
-//! A program that starts again and again is a copy of an earlier start. It must not be able to tell.
+//! A program that starts again and again is a copy of an earlier start. These tests need glibc 2.34 or later.
 
 use std::process::Command;
 
@@ -65,7 +65,7 @@ servers: [{hosts: [db], command: [sleep, '99']}]
 checks: [{hosts: [check], command: [sh, /check.sh]}]
 ";
 
-#[test]
+#[cfg_attr(feature = "all-tests", test)]
 fn a_copy_of_a_start_has_its_own_thread_its_own_random_bytes_and_the_present_libraries() {
     let place = Place::new(SCENARIO).with("program.c", PROGRAM).with("release.c", LIBRARY).with("check.sh", SCRIPT);
 
