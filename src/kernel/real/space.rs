@@ -78,6 +78,7 @@ struct Channel {
     result: Cell<i64>,
     simulator: Cell<u64>,
     parent: Cell<u64>,
+    program_has_read: Cell<u64>,
     state: Cell<Turn>,
     float_len: Cell<usize>,
     fs: Cell<u64>,
@@ -295,6 +296,11 @@ impl Space {
         // Another process may now write to memory that they share.
         self.has_inputs.set(false);
         result
+    }
+
+    /// Whether the stub has told a time or a thread ID to any code but the loader's.
+    pub(crate) fn has_answered_program(&self) -> bool {
+        self.channel().program_has_read.get() != 0
     }
 
     pub(crate) fn shortcuts(&self) -> &Shortcuts {

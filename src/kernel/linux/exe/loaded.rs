@@ -2,8 +2,7 @@
 //!
 //! A start is a copy of an earlier one if it has the same arguments, variables and user, and if each path that the loader
 //! has looked up leads to the same file of an image, or again to none. No constructor has run by then. The copy gets its
-//! own thread ID and `AT_RANDOM`, and the delays of the loader's calls. It keeps the stack canary, the pointer guard, and
-//! whatever an IFUNC resolver has read from the clock.
+//! own thread ID and `AT_RANDOM`, and the delays of the loader's calls. It keeps the stack canary and the pointer guard.
 #![expect(non_upper_case_globals, reason = "the calls have libc's names")]
 
 use std::cell::{Cell, RefCell};
@@ -19,7 +18,7 @@ use crate::linux::fs::{ImagePath, MISSING};
 use crate::linux::memory::Memory;
 use crate::linux::process::Process;
 use crate::real::register::RIP;
-use crate::real::{Arg, Context, Ptr};
+use crate::real::{Arg, Context, Ptr, Space};
 
 /// Each is a real process, which every fork of the simulation must copy.
 const MOST_PROGRAMS: usize = 32;
@@ -199,6 +198,12 @@ impl Process {
             calls: watch.calls,
         };
         let asks_for_stack = call.number == libc::SYS_prlimit64 && call.args[1].int() == libc::RLIMIT_STACK as i32;
+
+        // The loader runs the program's IFUNC resolvers, and a copy would keep the time that one of them has read.
+        if self.memory().space.as_ref().is_none_or(Space::has_answered_program) {
+            return;
+        }
+
         let executables = &self.kernel.executables;
         if !asks_for_stack || setup.id_at == 0 || !executables.loaded.make_room(watch.digest) {
             return;

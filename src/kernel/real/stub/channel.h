@@ -37,7 +37,7 @@ struct leaf {
 
 struct channel {
     unsigned turn, sleeps[2], order;
-    word yields, args[7], result, simulator, parent;
+    word yields, args[7], result, simulator, parent, program_has_read;
     word signal, code, address, clocks[2], readings, ticks, stop_at, thread;
     struct start start;
     word float_len, fs, registers[18];
@@ -55,9 +55,14 @@ struct channel {
 
 #define CHANNEL ((struct channel *)0x700001000000)
 
-// The index of a clock in `clocks`; -1 if only the simulator can read it now.
+// As `LOADER` in ../../linux/exe/load.rs.
+#define LOADER_START 0x6fff80000000
+#define LOADER_END 0x6fffc0000000
+
+// The index of a clock in `clocks`; -1 if only the simulator can read it now. A loader asks for none.
 static inline int clock_index(word id) {
     if (CHANNEL->readings >= MOST_READINGS || id > 7 || id == 2 || id == 3) return -1;
+    CHANNEL->program_has_read = 1;
     return id == 0 || id == 5;
 }
 

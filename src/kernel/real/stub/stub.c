@@ -142,7 +142,7 @@ static void answer_cpuid(word *r) {
 static int answer(int signal, const siginfo_t *info, word *r) {
     const unsigned char *code = (const unsigned char *)r[REG_RIP];
     if (CHANNEL->readings < MOST_READINGS && signal == SIGSYS && r[REG_RAX] == SYS_gettid) {
-        r[REG_RAX] = CHANNEL->thread, CHANNEL->readings++;
+        r[REG_RAX] = CHANNEL->thread, CHANNEL->readings++, CHANNEL->program_has_read = 1;
         return 1;
     }
     if (signal == SIGSYS) return take_shortcut(r);
@@ -151,6 +151,7 @@ static int answer(int signal, const siginfo_t *info, word *r) {
     if (code[1] == 0xa2) return answer_cpuid(r), 1;
     int rdtscp = code[1] == 1 && code[2] == 0xf9;
     if (code[1] != 0x31 && !rdtscp) return 0;
+    if (r[REG_RIP] < LOADER_START || r[REG_RIP] >= LOADER_END) CHANNEL->program_has_read = 1;
     word now = read_clock(0);
     r[REG_RAX] = (unsigned)now, r[REG_RDX] = now >> 32, r[REG_RIP] += 2 + rdtscp;
     if (rdtscp) r[REG_RCX] = 0;
