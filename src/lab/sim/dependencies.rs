@@ -3,9 +3,48 @@
 
 use super::step::{Act, Detail};
 use super::storm::Storms;
+use crate::base::Stream;
 use crate::harness::inject::kinds::kill::Kill;
 use crate::harness::inject::kinds::terminate::Terminate;
 use crate::harness::step_kinds::{Class, OnDisk, OnLink, OnProcess, Properties};
+
+/// In one storm of so many, the user's own servers are stopped as often as their dependencies.
+const STORMS_PER_RESTARTING_ONE: u64 = 4;
+
+/// Keeps most storms from restarting the user's own servers. A restart wipes the stale state that a fault has left there.
+pub(super) struct Restarts {
+    /// It is empty if this storm leaves all faults where they are.
+    dependencies: Vec<String>,
+    has_had_fault: bool,
+    rng: Stream,
+}
+
+impl Restarts {
+    pub fn new(storms: &Storms, servers: &[String], mut rng: Stream) -> Self {
+        let is_restarting = rng.ratio(1, STORMS_PER_RESTARTING_ONE);
+        let dependencies = servers.iter().filter(|server| storms.is_dependency(server) && !is_restarting);
+        Self { dependencies: dependencies.cloned().collect(), has_had_fault: false, rng }
+    }
+
+    /// Takes the drawn faults in their order. One that stops an own server hits a dependency, unless it comes first.
+    pub fn redirect(&mut self, storms: &Storms, act: &mut Act) {
+        let Properties { class, process, .. } = act.kind.properties;
+        let stops = !matches!(process, OnProcess::Nothing | OnProcess::Slows | OnProcess::Pauses);
+        let name = if let Class::Brings(name) = class { name } else { act.kind.name };
+        if !act.kind.is_fault() || storms.named_kinds.contains(name) {
+            return;
+        }
+
+        let is_first = !std::mem::replace(&mut self.has_had_fault, true);
+        if stops
+            && !is_first
+            && !storms.is_dependency(&act.target)
+            && let Some(dependency) = self.rng.pick(&self.dependencies)
+        {
+            act.target.clone_from(dependency);
+        }
+    }
+}
 
 impl Storms {
     pub(super) fn is_dependency(&self, server: &str) -> bool {

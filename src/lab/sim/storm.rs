@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Sim;
 use super::course::{Carrier, Course, Resolver, StepResult, end_within};
+use super::dependencies::Restarts;
 use super::enumerated::Enumerated;
 use super::shapes::{Cast, Role, Shapes};
 use super::step::{Act, Damage, Detail, Moment, Planned};
@@ -125,6 +126,7 @@ impl Sim {
         }
 
         let servers = cast.as_ref().map(|cast| cast.servers.clone());
+        let exposed = cast.as_ref().map(|cast| cast.exposed.clone()).unwrap_or_default();
         let written;
         let mut aimed_again = BTreeSet::new();
         if let Some(plan) = &storms.replay {
@@ -175,13 +177,15 @@ impl Sim {
                 commands: &storms.commands,
             };
 
+            let mut restarts = Restarts::new(&storms, &exposed, seed.stream("restarts", 0));
             for (mut step, keeps_targets) in
                 plan(generator, &drawing, &storms.variation, self.now() - first_began + opening)
             {
-                if let Planned::Act(act) = &mut step
-                    && !storms.spare_dependency(act, on_pods)
-                {
-                    continue;
+                if let Planned::Act(act) = &mut step {
+                    restarts.redirect(&storms, act);
+                    if !storms.spare_dependency(act, on_pods) {
+                        continue;
+                    }
                 }
                 if !keeps_targets {
                     aimed_again.insert(storms.steps.len() + steps.len());
