@@ -12,7 +12,8 @@ use stormglass_lab::session::Answer;
 use crate::outages::Outages;
 use crate::play::Facts;
 use crate::replay::{Likeness, Replay};
-use crate::workload::{Observed, Suspicion};
+use crate::scenario::RunKeys;
+use crate::workload::{Observed, OutageOfTests, Suspicion};
 
 /// How much of a run's report is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +46,10 @@ pub struct Outcome {
     /// If its failure is that of the team's tests.
     pub(crate) suspicion: Option<Suspicion>,
     /// The service whose trial restart has ended the failure.
-    pub(crate) cured_by: Option<String>,
+    pub cured_by: Option<String>,
+    pub outage_of_tests: Option<OutageOfTests>,
+    /// Those of its order.
+    pub(crate) run_keys: RunKeys,
     /// The tests that it has taken from a large suite. It is empty if it has had all.
     pub(crate) chosen_tests: BTreeSet<String>,
     /// Of a control.
@@ -55,7 +59,7 @@ pub struct Outcome {
     /// What has stayed wrong for the whole of `ready_within`.
     pub(crate) lasting_troubles: BTreeSet<String>,
     /// Whether only a dependency has failed, after a boot that has succeeded.
-    pub(crate) is_of_dependency: bool,
+    pub is_of_dependency: bool,
     /// Whether its verdict is a data loss that the scenario accepts.
     pub(crate) is_accepted_loss: bool,
     /// The hosts whose settings have allowed its losses.
@@ -85,6 +89,8 @@ impl Outcome {
             needs_clock_step: None,
             suspicion: None,
             cured_by: None,
+            outage_of_tests: None,
+            run_keys: RunKeys::default(),
             chosen_tests: BTreeSet::new(),
             observed: None,
             is_excused: false,
@@ -108,13 +114,23 @@ impl Outcome {
         self.booted
     }
 
+    /// Whether any fault has acted.
+    pub fn has_had_fault(&self) -> bool {
+        self.answer.covered().has_faults()
+    }
+
+    /// Whether its verdict is a data loss that the scenario accepts.
+    pub fn has_only_accepted_loss(&self) -> bool {
+        self.verdict == Verdict::DataLoss && self.is_accepted_loss
+    }
+
     /// The name of its failure folder; none after a pass or an excused run.
     pub fn signature(&self) -> Option<String> {
         if self.verdict == Verdict::Pass || self.is_excused {
             return None;
         }
 
-        if self.verdict == Verdict::DataLoss && self.is_accepted_loss {
+        if self.has_only_accepted_loss() {
             return Some(ACCEPTED_LOSS.into());
         }
 

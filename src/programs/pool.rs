@@ -154,6 +154,7 @@ impl Pool {
         Order {
             seed,
             steps: self.scenario.all_steps(),
+            run_keys: self.scenario.run_keys(),
             must_act: MustAct::of(&self.scenario, seed),
             recorded: self.scenario.recorded_at(seed).cloned(),
             is_canary: false,
@@ -254,6 +255,7 @@ impl Pool {
 
         loop {
             let mut outcome = self.try_once(&order, alone, around);
+            outcome.run_keys = order.run_keys.clone();
             lock(&self.lasting_troubles).append(&mut outcome.lasting_troubles);
 
             if order.unnamed_jobs.is_empty()

@@ -30,7 +30,7 @@ use crate::deployment::Deployment;
 use crate::evidence::MustAct;
 use crate::images::{Images, SharedPaths};
 use crate::play::Play;
-use crate::scenario::Recorded;
+use crate::scenario::{Recorded, RunKeys};
 use crate::stage::Stage;
 use crate::workload::TestOrder;
 use crate::{Outcome, Outputs, Scenario, Verdict, steering};
@@ -63,6 +63,7 @@ pub struct Boot {
 pub struct Order {
     pub seed: u64,
     pub steps: Option<Vec<Planned>>,
+    pub run_keys: RunKeys,
     pub must_act: MustAct,
     /// The record of the plan that it replays.
     pub recorded: Option<Recorded>,

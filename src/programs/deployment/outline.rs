@@ -150,6 +150,15 @@ impl Deployment {
         all.max().map(|(_, name)| name.as_str())
     }
 
+    /// Whether the container on this host cannot get another address, since it has a fixed one or shares one.
+    pub fn has_fixed_address(&self, host: &str) -> bool {
+        self.containers.iter().any(|container| {
+            let network = &container.network;
+            let is_fixed = network.address.is_some() || network.owner.is_some();
+            container.host == host && is_fixed || network.owner.as_deref() == Some(host)
+        })
+    }
+
     /// It reads the files that the services mount.
     pub fn outlines(&self) -> Vec<Outline> {
         let mut all = self.pod_outlines.clone();

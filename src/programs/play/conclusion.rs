@@ -102,6 +102,7 @@ impl Play<'_> {
         outcome.suspicion = self.suspicion.take();
         outcome.cured_by = self.cured_by.take();
         outcome.chosen_tests = tests.map(|tests| tests.chosen.borrow().clone()).unwrap_or_default();
+        outcome.outage_of_tests = tests.and_then(|tests| tests.outage());
         let control = tests.filter(|tests| tests.is_control());
         outcome.observed = control.map(|tests| tests.observed(outcome.cured_by.as_deref()));
         outcome.lasting_troubles = self.lasting_troubles.take();

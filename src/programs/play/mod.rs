@@ -288,6 +288,7 @@ impl<'s> Play<'s> {
             let mut schedule = Schedule::begin(&commands, &self.stage, &self.session.sim);
 
             self.session.phase("faults");
+            self.stage.clone().keep_deposed_down(&self.session.sim, order.run_keys.stay_down.clone());
             self.kernel().reports().begin_load();
             if order.small.is_some() {
                 self.survey_next_storm();
@@ -295,7 +296,7 @@ impl<'s> Play<'s> {
             self.start_faults(
                 order,
                 others,
-                self.scenario.lasting.0,
+                order.run_keys.lasting.0,
                 self.scenario.storm.as_ref().and_then(|storm| storm.lasting),
             );
             if order.avoids(&self.session.sim.drawn_steps()) {
@@ -303,7 +304,7 @@ impl<'s> Play<'s> {
                 return;
             }
             self.load.set([self.session.sim.lab().now(), SimTime::NEVER]);
-            let mut clients = self.run_clients(&mut schedule, checkpoint);
+            let mut clients = self.run_clients(order.run_keys.lasting.0, &mut schedule, checkpoint);
 
             self.session.sim.heal();
             self.session.phase("recovery");
@@ -528,10 +529,15 @@ impl<'s> Play<'s> {
     }
 
     /// Lets the scenario's time pass. Returns the clients that still run.
-    fn run_clients(&self, schedule: &mut Option<Schedule<'_>>, checkpoint: Checkpoint<'_>) -> Vec<Task> {
+    fn run_clients(
+        &self,
+        lasting: Duration,
+        schedule: &mut Option<Schedule<'_>>,
+        checkpoint: Checkpoint<'_>,
+    ) -> Vec<Task> {
         let sim = &self.session.sim;
         let began = sim.now();
-        let end = began + self.scenario.lasting.0;
+        let end = began + lasting;
         self.end_of_faults.set(end);
 
         let mut clients =
@@ -560,7 +566,7 @@ impl<'s> Play<'s> {
             self.runner().advance(SLICE.min(end - sim.now()), &mut clients);
 
             // Without checks, only the clients can notice the loss.
-            if !self.scenario.has_checks() && end - sim.now() <= self.scenario.lasting.0 / 2 {
+            if !self.scenario.has_checks() && end - sim.now() <= lasting / 2 {
                 self.wipe_if_canary();
             }
         }

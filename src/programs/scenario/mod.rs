@@ -36,7 +36,7 @@ use self::deployed::{Compose, Inputs, Paths};
 pub(crate) use self::deployed::{environment, tidy};
 pub(crate) use self::image::Sources;
 pub(crate) use self::load::{read_bytes, read_text};
-pub(crate) use self::plan::{Recorded, plan_of, tests_of_plan};
+pub(crate) use self::plan::{Recorded, RunKeys, plan_of, tests_of_plan};
 use self::roles::Hosts;
 pub(crate) use self::roles::Role;
 use self::secrets::SecretFile;

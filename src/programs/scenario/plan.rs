@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use stormglass_lab::__private::Planned;
 use stormglass_lab::__private::driver::version;
+use stormglass_lab::harness::value::Span;
 use stormglass_lab::session::Machine;
 use stormglass_lab::trace::Rolling;
 
@@ -31,6 +32,15 @@ pub struct Recorded {
     pub acted: Vec<usize>,
     /// The hash of the steps, which tells whether they were edited.
     steps: String,
+}
+
+/// The keys of a scenario in which its runs may differ, although they share a boot.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct RunKeys {
+    /// Its `for`.
+    pub lasting: Span,
+    /// The roles that have `stays_down`.
+    pub stay_down: BTreeSet<String>,
 }
 
 fn digest(steps: &[Planned]) -> String {
@@ -65,6 +75,7 @@ pub fn plan_of(outcome: &Outcome) -> Value {
         "machine": answer.machine,
         "cuts": answer.cuts,
         "tests": outcome.chosen_tests,
+        "run_keys": outcome.run_keys,
         "recorded": recorded,
     })
 }
@@ -80,6 +91,16 @@ impl Scenario {
         !self.machine.is_empty() || self.recorded.is_some()
     }
 
+    pub(crate) fn run_keys(&self) -> RunKeys {
+        let stay_down = self.roles.iter().filter(|(_, role)| role.stays_down).map(|(name, _)| name.clone());
+        RunKeys { lasting: self.lasting, stay_down: stay_down.collect() }
+    }
+
+    /// Those of a plan that the driver has.
+    pub(crate) fn run_keys_of(&self, plan: &Value) -> serde_json::Result<RunKeys> {
+        Ok(Option::deserialize(&plan["run_keys"])?.unwrap_or_else(|| self.run_keys()))
+    }
+
     /// This scenario with a plan that the driver has.
     pub(crate) fn with_plan(&self, plan: &Value) -> serde_json::Result<Self> {
         let steps = Vec::<Planned>::deserialize(&plan["steps"])?;
@@ -91,8 +112,16 @@ impl Scenario {
             tests.only = tests_of_plan(plan)?;
         }
 
+        let RunKeys { lasting, stay_down } = self.run_keys_of(plan)?;
+        let mut roles = self.roles.clone();
+        for (name, role) in &mut roles {
+            role.stays_down = stay_down.contains(name);
+        }
+
         Ok(Self {
             tests,
+            lasting,
+            roles,
             seed: plan["seed"].as_u64(),
             must_reach: Vec::new(),
             storm: None,

@@ -47,9 +47,25 @@ pub(crate) struct Role {
     /// The time between two runs of that command. Default: 1s.
     #[serde(default, skip_serializing_if = "is_default")]
     every: Option<Span>,
+    /// Whether a service stays down for good if another one has taken this role from it while a fault has held it down.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub stays_down: bool,
 }
 
 impl Role {
+    /// Whether the simulator asks the hosts in their own protocol, through a workload or through a dependency's watcher.
+    pub const fn is_asked(&self) -> bool {
+        self.says.is_none() && self.command.is_none()
+    }
+
+    pub const fn is_watched(&self) -> bool {
+        self.is_asked() && self.workload.is_none()
+    }
+
+    pub fn can_be_on(&self, host: &str) -> bool {
+        self.on.names().iter().any(|pattern| stormglass_kernel::runtime::matches(pattern, host))
+    }
+
     pub fn period(&self) -> Duration {
         self.every.map_or(EVERY, Span::get)
     }
@@ -61,6 +77,15 @@ impl Scenario {
         store.is_some_and(|(system, _)| system.has_leader())
     }
 
+    /// Whether these hosts are dependencies, and the members of one database that can name its leader.
+    fn is_replicated_dependency(&self, hosts: &Hosts) -> bool {
+        let has_all = |members: &[String]| hosts.names().iter().all(|host| members.contains(host));
+        let mut databases = self.deployment.databases.iter();
+
+        hosts.names().iter().all(|host| self.is_host_of_dependency(host))
+            && databases.any(|(system, members)| system.has_leader() && has_all(members))
+    }
+
     /// Gives the leader of each workload a role, unless the scenario has one for it.
     pub(super) fn add_roles_of_workloads(&mut self) {
         for number in 1..=self.workloads.len() {
@@ -70,7 +95,9 @@ impl Scenario {
             let name = ["leader".into(), format!("leader-{number}")].into_iter().find(is_free);
             if let Some(name) = name.filter(|_| is_needed) {
                 let on = self.workloads[number - 1].hosts.clone();
-                self.roles.insert(name, Role { on, says: None, command: None, workload: Some(number), every: None });
+                let workload = Some(number);
+                self.roles
+                    .insert(name, Role { on, says: None, command: None, workload, every: None, stays_down: false });
             }
         }
     }
@@ -85,9 +112,11 @@ impl Scenario {
                 "with `workload`, it has no `says` and no `command`",
             )?;
             require(self.has_leader(number), "`workload` is the number of a database's workload, counted from 1")?;
-        } else {
+        } else if !role.is_watched() || !self.is_replicated_dependency(&role.on) {
             require(role.says.is_some() != role.command.is_some(), "give it `says` or `command`, not both")?;
         }
+        let has_services = self.is_deployed() && !self.is_on_kubernetes();
+        require(!role.stays_down || has_services, "`stays_down` needs `compose`")?;
         require(role.says.as_ref().is_none_or(|says| !says.trim_matches(['*', ' ']).is_empty()), "`says` is empty")?;
         require(role.every.is_none() || role.command.is_some(), "`every` needs a `command`")?;
         require(role.period() >= Duration::from_millis(100), "`every` is at least 100ms")?;

@@ -45,6 +45,9 @@ pub(crate) struct Tests {
     /// Patterns of tests that may meet an error during a fault, and may never get a wrong answer.
     #[serde(default, skip_serializing_if = "is_default")]
     pub always_right: Vec<String>,
+    /// Whether they are tried as soon as a fault has ended, as `assess` does to measure their outage.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub timed: bool,
     /// In a plan: the few tests that its run takes from a large suite.
     #[serde(default, skip_serializing_if = "is_default")]
     pub only: BTreeSet<String>,

@@ -67,6 +67,8 @@ pub struct Stage {
     upgrades: RefCell<BTreeMap<String, String>>,
     /// The hosts on which a step has damaged a file.
     damaged: RefCell<BTreeSet<String>>,
+    /// The hosts that stay down, since they have lost a role with `stays_down`.
+    deposed: RefCell<BTreeSet<String>>,
     /// Why commands have failed that had to succeed.
     pub failed_commands: RefCell<Vec<String>>,
     /// Whether a step has run a command, which the runs without faults lack.
@@ -108,6 +110,7 @@ impl Stage {
             errors: errors::Errors::default(),
             upgrades: RefCell::default(),
             damaged: RefCell::default(),
+            deposed: RefCell::default(),
             failed_commands: RefCell::default(),
             has_run_commands: Cell::new(false),
             has_booted: Cell::new(false),
@@ -170,7 +173,7 @@ impl Stage {
         [cluster.unready(now), cluster.unmet_conditions(has_changes && !self.has_booted.get())].concat()
     }
 
-    /// A server may refuse to start on a damaged file, if the scenario lets it crash.
+    /// A server may refuse to start on a damaged file, if the scenario lets it crash. A deposed one is not started.
     pub fn may_stay_down(&self, host: &str) -> bool {
         let may_crash = match self.cluster() {
             Some(_) => self.has_image_that_may_crash(host),
@@ -181,7 +184,7 @@ impl Stage {
                 .iter()
                 .any(|own| own.host == host && self.scenario.may_crash.contains(&own.service)),
         };
-        may_crash && self.damaged.borrow().contains(host)
+        may_crash && self.damaged.borrow().contains(host) || self.deposed.borrow().contains(host)
     }
 
     /// The hosts under test now.
@@ -255,9 +258,7 @@ impl Stage {
             return true;
         }
         let target = &act.target;
-        if matches!(act.detail, Detail::NewAddress {})
-            && self.services.get().is_some_and(|services| services.has_fixed_address(target))
-        {
+        if matches!(act.detail, Detail::NewAddress {}) && self.scenario.deployment.has_fixed_address(target) {
             sim.note_miss(format!("`{target}` has a fixed or shared address, so `new_address` had no effect"));
             return true;
         }

@@ -153,10 +153,6 @@ impl Roles {
     }
 }
 
-fn can_have(role: &Role, host: &str) -> bool {
-    role.on.names().iter().any(|pattern| matches(pattern, host))
-}
-
 /// A pod knows itself by its name without the namespace.
 fn with_host(text: &str, host: &str) -> String {
     text.replace("$(HOSTNAME)", host.split('.').next().unwrap_or(host))
@@ -165,7 +161,7 @@ fn with_host(text: &str, host: &str) -> String {
 impl Stage {
     /// Call it before any server runs.
     pub(super) fn follow_roles(self: &Rc<Self>, sim: &Sim) {
-        for (name, role) in self.scenario.roles.clone().into_iter().filter(|(_, role)| role.workload.is_none()) {
+        for (name, role) in self.scenario.roles.clone().into_iter().filter(|(_, role)| !role.is_asked()) {
             let Some(says) = role.says.clone() else {
                 let stage = self.clone();
                 sim.after(TICK, move |sim| stage.probe(sim, name, BTreeMap::new()));
@@ -176,7 +172,7 @@ impl Stage {
             let world = sim.lab().world.clone();
             kernel(sim).watch_output(move |host, line| {
                 let host = world.host_name(host);
-                if can_have(&role, &host) && matches(&format!("*{}*", with_host(&says, &host)), line) {
+                if role.can_be_on(&host) && matches(&format!("*{}*", with_host(&says, &host)), line) {
                     let takeover =
                         Takeover { role: name.clone(), host, at: world.world_now(), process: world.process() };
                     stage.roles.give(takeover, true);
@@ -187,7 +183,7 @@ impl Stage {
 
     /// The servers that can have a role now.
     pub fn candidates(&self, role: &Role) -> Vec<String> {
-        self.servers().into_iter().filter(|host| can_have(role, host)).collect()
+        self.servers().into_iter().filter(|host| role.can_be_on(host)).collect()
     }
 
     fn probe(self: Rc<Self>, sim: &Sim, name: String, mut probes: BTreeMap<String, Probe>) {
@@ -246,10 +242,34 @@ impl Stage {
                 sim.run_for(TICK);
             }
             if self.roles.holder(sim, name).is_none() {
-                let key = if role.says.is_some() { "says" } else { "command" };
-                sim.reporter().warn(format!("no host has the role `{name}` after the setup; check its `{key}`"));
+                let advice = match (&role.says, &role.command) {
+                    (Some(_), _) => "check its `says`",
+                    (_, Some(_)) => "check its `command`",
+                    _ => "its hosts do not answer the simulator, so give it `says` or `command`",
+                };
+                sim.reporter().warn(format!("no host has the role `{name}` after the setup; {advice}"));
             }
         }
+    }
+
+    /// From now on, a service stays down for good if another one takes one of these roles from it while it is down.
+    pub fn keep_deposed_down(self: Rc<Self>, sim: &Sim, roles: BTreeSet<String>) {
+        let Some(services) = self.services.get().filter(|_| !roles.is_empty()) else { return };
+
+        for role in &roles {
+            let takeovers = Vec::from_iter(self.roles.takeovers().into_iter().filter(|own| own.role == *role));
+            if let [.., deposed, holder] = &takeovers[..]
+                && deposed.host != holder.host
+                && services.end_if_down(&deposed.host)
+            {
+                self.deposed.borrow_mut().insert(deposed.host.clone());
+            }
+        }
+        sim.after(TICK, move |sim| self.keep_deposed_down(sim, roles));
+    }
+
+    pub fn has_deposed_server(&self) -> bool {
+        !self.deposed.borrow().is_empty()
     }
 
     /// A warning for each role that several hosts have had at once.

@@ -122,12 +122,10 @@ impl Services {
         self.world.as_glass()?.network(|net, _| net.address(host))
     }
 
-    /// Docker keeps an address that the compose file gives, and one that several containers share.
-    pub fn has_fixed_address(&self, host: &str) -> bool {
-        self.all.iter().any(|Service { spec, .. }| {
-            let is_fixed = spec.network.address.is_some() || spec.network.owner.is_some();
-            spec.host == host && is_fixed || spec.network.owner.as_deref() == Some(host)
-        })
+    /// Keeps a container from starting again, if a fault holds it down. Returns whether it has done so.
+    pub fn end_if_down(&self, host: &str) -> bool {
+        let service = self.named(host).filter(|service| service.state.get() == State::Down);
+        service.inspect(|service| service.state.set(State::Ended(Exit::Signal(libc::SIGKILL)))).is_some()
     }
 
     /// What a command starts with in a new container that is like this one. It has the same mounts, with volumes of its own.

@@ -34,7 +34,7 @@ use self::pages::Pages;
 use self::ports::Ports;
 use self::store::{Database, Failover, StoreWorkload};
 pub use self::store::{ID_FIELDS, TOKEN_FIELDS, content_type, placeholders, watchers};
-pub use self::tests::{Choice, Observed, Suspicion, TestOrder, Tests};
+pub use self::tests::{Choice, Observed, OutageOfTests, Suspicion, TestOrder, Tests};
 use crate::runner::Task;
 use crate::scenario::{self, System};
 use crate::stage::Stage;
@@ -127,7 +127,7 @@ pub fn all_of(stage: &Rc<Stage>, sim: &Sim) -> Vec<Rc<dyn Workload>> {
     }
 
     let is_http = |entry: &scenario::Workload| entry.store().is_some_and(|(system, _)| system == System::Http);
-    if stage.scenario.workloads.iter().any(is_http) {
+    if stage.scenario.workloads.iter().any(is_http) || stage.scenario.roles.values().any(scenario::Role::is_watched) {
         all.extend(watchers(stage, sim));
     }
 

@@ -59,7 +59,7 @@ impl StoreWorkload {
             let role = &self.stage.scenario.roles[&takeover.role];
             let has_moved =
                 holders.insert(takeover.role.clone(), takeover.host.clone()).is_some_and(|old| old != takeover.host);
-            if !has_moved || role.workload.is_some() || takeover.at < self.set_up_at.get() {
+            if !has_moved || role.is_asked() || takeover.at < self.set_up_at.get() {
                 continue;
             }
 

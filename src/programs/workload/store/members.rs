@@ -251,7 +251,11 @@ impl StoreWorkload {
     }
 
     fn note_leadership(&self, member: &str, is_leader: bool) {
-        for (role, _) in self.stage.scenario.roles.iter().filter(|(_, role)| role.workload == Some(self.number)) {
+        let is_own = |role: &crate::scenario::Role| {
+            role.workload == Some(self.number) || role.is_watched() && role.can_be_on(member)
+        };
+
+        for (role, _) in self.stage.scenario.roles.iter().filter(|(_, role)| is_own(role)) {
             self.stage.roles.set(role, member, is_leader, self.world.world_now());
         }
     }

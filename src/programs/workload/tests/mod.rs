@@ -10,6 +10,7 @@
 //! | `suite`, `part` | the few tests that a run takes from a large suite |
 //! | `schedule`, `passes` | when the passes begin |
 //! | `standing` | whether the suite has recovered |
+//! | `timing` | how long that has taken |
 //! | `answers` | the wrong answers under faults |
 //! | `control` | whether the faults are to blame |
 //! | `words` | what stays the same in the texts of two passes |
@@ -30,6 +31,7 @@ mod schedule;
 mod setup;
 mod standing;
 mod suite;
+mod timing;
 mod words;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -49,6 +51,7 @@ use self::passes::{Course, Passes};
 use self::schedule::Schedule;
 use self::standing::{Pass, Standing};
 use self::suite::Suite;
+pub use self::timing::OutageOfTests;
 use super::recovery::Recovery;
 use super::wire::brief;
 use super::{EndOfLoad, Workload};
@@ -66,6 +69,7 @@ pub struct Tests {
     command: Command,
     reporter: Reporter,
     within: Duration,
+    is_timed: bool,
     always_right: Vec<String>,
     pub order: RefCell<TestOrder>,
     /// Of the tests that this run has.
@@ -105,6 +109,7 @@ impl Tests {
             command: Command::new(stage, sim, tests),
             reporter: sim.reporter(),
             within: tests.time_limit(),
+            is_timed: tests.timed,
             always_right: tests.always_right.clone(),
             order: RefCell::default(),
             baseline: RefCell::default(),

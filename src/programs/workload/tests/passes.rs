@@ -123,7 +123,10 @@ impl Tests {
         }
 
         let is_scheduled = match &passes.course {
-            Course::Own { schedule, end_of_load, .. } => now < end_of_load.get() && schedule.borrow().is_due(now),
+            Course::Own { schedule, end_of_load, .. } => {
+                let is_regular = now < end_of_load.get() && schedule.borrow().is_due(now);
+                is_regular || self.is_timed_pass_due(&passes.all.borrow(), now)
+            }
             Course::OfControl(control) => {
                 let next = control.repetitions.get(passes.all.borrow().len());
                 if let Some(next) = next {
