@@ -169,6 +169,7 @@ impl FailOn {
 }
 
 /// Shows a hunt's progress, of its runs or else of its time, and prints its messages.
+#[derive(Clone)]
 pub struct Watcher {
     bar: ProgressBar,
     counts_runs: bool,

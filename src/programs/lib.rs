@@ -12,6 +12,7 @@
 //! | `play` | the phases of a run |
 //! | `runner`, `workload` | the programs that are meant to end, and the built-in ones |
 //! | `outages` | the failovers and the stalls of a run |
+//! | `usual` | the usual failures of an application's dependencies |
 //! | `steering` | the seeds that a hunt leaves out |
 //! | `evidence`, `replay` | what a pass needs, and how a replay compares with its plan |
 //! | `docker_script` | a failure as a script for real Docker |
@@ -43,6 +44,7 @@ mod steering;
 mod operator_log;
 mod system;
 mod tested_code;
+mod usual;
 mod worker;
 mod workload;
 
@@ -54,4 +56,5 @@ pub use self::outcome::{Outcome, Verbosity};
 pub use self::pool::Outputs;
 pub use self::scenario::{Scenario, parse_time, schema};
 pub use self::system::Executables;
+pub use self::usual::ASSESSED;
 pub use self::worker::serve_if_asked;

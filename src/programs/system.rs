@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use stormglass_lab::__private::driver::shell_word;
 use stormglass_lab::__private::driver::{
     Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, NeedsClockStep, OnExt4, Readme, Run,
-    RunRecord, Small, Start, SystemUnderTest, Tolerance, Try,
+    RunRecord, Small, Start, SystemUnderTest, Tolerance, Try, UsualFailure,
 };
 use stormglass_lab::__private::{Act, Detail, Planned};
 use stormglass_lab::FileSystemKind;
@@ -26,6 +26,7 @@ use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
 use crate::scenario::{System, plan_of, tests_of_plan};
 use crate::steering::{Steering, kinds_of};
+use crate::usual::{HOUR_DOWN, Script};
 use crate::worker::Order;
 use crate::workload::Choice;
 use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
@@ -47,7 +48,11 @@ pub struct Executables {
     failed_boots: Mutex<BTreeSet<u64>>,
     /// The failures that do not fail a hunt.
     pub tolerance: Tolerance,
+    /// It hears of each run that has not passed, before the replay for its failure folder.
+    pub on_failure: Mutex<Option<Listener>>,
 }
+
+pub type Listener = Box<dyn Fn(&Input, &Outcome) + Send>;
 
 impl Executables {
     /// `timeout` is the wall-clock limit of one run.
@@ -64,6 +69,7 @@ impl Executables {
             steering: None,
             failed_boots: Mutex::new(BTreeSet::new()),
             tolerance: Tolerance { data_loss: false, dependencies: false },
+            on_failure: Mutex::new(None),
         }
     }
 
@@ -101,6 +107,11 @@ impl Executables {
         self.scenario().reads_data_back() || !self.scenario().clients.is_empty()
     }
 
+    /// Why its scenario cannot have this failure.
+    pub fn why_not(&self, failure: &UsualFailure) -> Option<String> {
+        self.scenario().script_of(failure).err()
+    }
+
     /// Runs a seed from its boot on, and writes these files.
     pub fn run_alone(&self, input: &Input, outputs: &Outputs) -> Run<Outcome> {
         let order = self.order(input);
@@ -126,7 +137,8 @@ impl Executables {
             return outcome;
         }
 
-        let plan = json!({"seed": outcome.seed, "steps": steps, "tests": outcome.chosen_tests});
+        let plan =
+            json!({"seed": outcome.seed, "steps": steps, "tests": outcome.chosen_tests, "run_keys": outcome.run_keys});
         let Some(Run { outcome: mut without, .. }) = self.run_plan(&plan) else {
             return outcome;
         };
@@ -221,6 +233,13 @@ impl Executables {
         let own = self.pool.order(input.seed.0);
         if input.small.is_none() {
             return Order { variation: input.variation.clone(), ..own };
+        }
+
+        if let Some(Small::Failure(failure)) = &input.small
+            && let Ok(Script { steps, run_keys }) = self.scenario().script_of(failure)
+        {
+            let steps = Some(steps);
+            return Order { steps, run_keys, has_storm: false, must_act: MustAct::Nothing, recorded: None, ..own };
         }
 
         // A fault may keep a written step from acting.
@@ -338,7 +357,22 @@ impl SystemUnderTest for Executables {
             let kinds = kinds_of(&Vec::from_iter(drawn.map(|(step, _)| step.clone()))).collect();
             lock(steering).learn(kinds, outcome.signature().filter(|_| self.has_failed(&outcome)));
         }
+
+        // A service that exits without its dependency boots once a minute in that hour. A hunt has better uses for its time.
+        let is_hour = matches!(&input.small, Some(Small::Failure(failure)) if failure.name == HOUR_DOWN);
+        if is_hour && outcome.verdict == Verdict::OverBudget && self.steering.is_some() {
+            outcome = Outcome { is_skipped: true, ..Outcome::without_run(outcome.seed, Verdict::Pass, String::new()) };
+        }
+
+        let is_news = !start.is_fresh && ![Verdict::Pass, Verdict::BadInput].contains(&outcome.verdict);
+        if is_news && let Some(listener) = &*lock(&self.on_failure) {
+            listener(input, &outcome);
+        }
         judged(outcome)
+    }
+
+    fn usual_failures(&self) -> Vec<UsualFailure> {
+        self.scenario().hunted_failures()
     }
 
     fn has_failed_boot(&self, input: &Input) -> bool {
@@ -441,11 +475,13 @@ impl SystemUnderTest for Executables {
     fn run_plan(&self, plan: &Value) -> Option<Run<Outcome>> {
         let steps = Vec::<Planned>::deserialize(&plan["steps"]).ok()?;
         let [_, after_boot] = self.scenario().split(&steps);
-        if after_boot.iter().map(Planned::wait).sum::<Duration>() > self.scenario().lasting.0 {
+        let run_keys = self.scenario().run_keys_of(plan).ok()?;
+        if after_boot.iter().map(Planned::wait).sum::<Duration>() > run_keys.lasting.0 {
             return None;
         }
 
         let mut own = self.pool.order(plan["seed"].as_u64()?);
+        own.run_keys = run_keys;
         own.tests.choice = Choice::of(tests_of_plan(plan).ok()?);
 
         let order = Order { steps: Some(steps), must_act: MustAct::Nothing, recorded: None, has_storm: false, ..own };

@@ -112,6 +112,9 @@ pub fn small_plan(scenario: &Scenario, seed: Seed, small: &Small) -> Result<Scen
     if let Some(why) = why_not_enumerable(scenario) {
         return Err(why.into());
     }
+    if matches!(small, Small::Failure(_)) {
+        return Err("only an application has failures of its dependencies".into());
+    }
     let size = if *small == (Small::Storm {}) { Size::SmallStorm } else { Size::Calm };
 
     let mut plan = match &scenario.spec.storm {

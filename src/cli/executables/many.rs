@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use stormglass_cache_sim::report::ci;
-use stormglass_programs::{Coverage, Verdict};
+use stormglass_programs::{Coverage, Outcome, Verdict};
 
-use super::{Judged, Named, Results, each};
+use super::{Judged, Named, Results, command_of, each};
+use crate::base::lock;
 use crate::cli::hunt::{FailOn, Watcher};
 use crate::cli::run::Format;
 use crate::cli::seeds::Seeds;
@@ -127,9 +128,29 @@ fn new_summary(tolerance: Tolerance) -> Summary {
     summary
 }
 
+/// Prints the result of one run, from any thread.
+fn printer(named: &Named, format: Format, watcher: Watcher) -> impl Fn(&Input, &Outcome) + Clone + Send + use<> {
+    let name = named.name().to_owned();
+    let path = named.path.clone();
+    let known = named.known.clone();
+
+    move |input, outcome| {
+        if format == Format::Json {
+            os::json(&outcome.json(&name, &command_of(input, &path, known.as_deref())));
+        }
+        if outcome.verdict != Verdict::Pass {
+            let small = input.small.as_ref().map(|small| format!("\n  in: {small}"));
+            watcher.print(&(outcome.headline(&name) + &small.unwrap_or_default()));
+        }
+    }
+}
+
 fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judged {
     let watcher = Watcher::new(request, audience.is_quiet);
     let mut summary = new_summary(named.system.tolerance);
+
+    let print = printer(named, audience.format, watcher.clone());
+    *lock(&named.system.on_failure) = Some(Box::new(print.clone()));
 
     let hunted = driver::hunt(&named.system, request, |event| {
         watcher.print_notices(&event);
@@ -149,12 +170,10 @@ fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judge
                 }
 
                 let outcome = &finished.run.outcome;
-                if audience.format == Format::Json {
-                    named.print_json(&finished.input, outcome);
-                }
-                if outcome.verdict != Verdict::Pass {
-                    let small = finished.input.small.as_ref().map(|small| format!("\n  in: {small}"));
-                    watcher.print(&(outcome.headline(named.name()) + &small.unwrap_or_default()));
+
+                // Any other failure was printed when it was found.
+                if [Verdict::Pass, Verdict::Nondeterministic].contains(&outcome.verdict) {
+                    print(&finished.input, outcome);
                 }
 
                 audience.results.cases.push(named.case(&finished.input, outcome));

@@ -100,15 +100,7 @@ impl Named {
 
     /// The command that repeats a run.
     fn again(&self, input: &Input) -> String {
-        let mut command = format!("{} run {} --seed {}", os::program(), shell_word(&self.path), input.seed);
-
-        if let Some(variation) = input.variation_text() {
-            command += &format!(" --variation {}", shell_word(&variation));
-        }
-        if let Some(file) = &self.known {
-            command += &format!(" --known {}", shell_word(&file.to_string_lossy()));
-        }
-        command
+        command_of(input, &self.path, self.known.as_deref())
     }
 
     fn print_json(&self, input: &Input, outcome: &Outcome) {
@@ -173,6 +165,19 @@ impl Named {
         }
         Ok(failed.iter().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Pass))
     }
+}
+
+/// The command that repeats a run of the scenario at `path`.
+fn command_of(input: &Input, path: &str, known: Option<&Path>) -> String {
+    let mut command = format!("{} run {} --seed {}", os::program(), shell_word(path), input.seed);
+
+    if let Some(variation) = input.variation_text() {
+        command += &format!(" --variation {}", shell_word(&variation));
+    }
+    if let Some(file) = known {
+        command += &format!(" --known {}", shell_word(&file.to_string_lossy()));
+    }
+    command
 }
 
 /// Refuses a flag of the cache, if it is given.

@@ -23,6 +23,11 @@ pub fn run(named: &Named, args: &Args) -> Ended {
     if input.small == Some(Small::Storm {}) {
         return Err("--variation: only the cache has small storms".into());
     }
+    if let Some(Small::Failure(failure)) = &input.small
+        && let Some(why) = named.system.why_not(failure)
+    {
+        return Err(format!("--variation: `{}` cannot have the failure `{}`: {why}", failure.of, failure.name));
+    }
     if input.variation.is_some() && !named.system.can_vary(0) {
         return Err(format!("{} has no `storm`, so there is nothing to vary; leave out --variation", named.path));
     }

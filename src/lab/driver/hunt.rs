@@ -95,6 +95,9 @@ pub(super) struct Entry<R> {
     /// Only a small run has one. Its number is that of its round.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enumerated: Option<Note>,
+    /// The number of such a run is its place among the usual failures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_usual_failure: bool,
 }
 
 /// Who has chosen a run, and waits for its result.
@@ -111,6 +114,8 @@ struct Earlier {
     spent: Duration,
     /// Each run's number, and whether it is a canary.
     done: BTreeSet<(u64, bool)>,
+    /// The places of the usual failures that have run.
+    usual_failures: BTreeSet<u64>,
     /// The small runs, each with its round.
     enumerated: Vec<(u64, Note)>,
     failed: usize,
@@ -161,6 +166,7 @@ pub fn hunt<S: SystemUnderTest>(
 
     let calm_run = |input: &Input| Input { small: Some(Small::Calm {}), ..input.clone() };
     let mut rounds = request.rounds(&turns, earlier.base).filter(|(_, input)| !is_futile(&calm_run(input)));
+    let mut usual_failures = request.usual_failures(system, &earlier).filter(|due| !is_futile(&due.input));
     let boots = Boots::default();
     let due = std::iter::from_fn(|| {
         if boots.are_hopeless() {
@@ -168,6 +174,9 @@ pub fn hunt<S: SystemUnderTest>(
         }
         let Some(enumerator) = enumerator.as_ref().filter(|_| !budget.is_over()) else { return storms.next() };
 
+        if let Some(due) = usual_failures.next() {
+            return Some(due);
+        }
         loop {
             match enumerator.next(&mut rounds) {
                 Some(Turn::Small(_, input, _)) if is_futile(&input) => {}
@@ -205,7 +214,8 @@ pub fn hunt<S: SystemUnderTest>(
     let mut done = earlier.done.iter().filter(|(_, is_canary)| !is_canary).count() as u64;
     let plans = if request.limits.runs.is_some() { Plans::All } else { Plans::Spaced };
     let void = execute(system, due, &request.execution, plans, learn, |mut finished| {
-        let entry = Entry { record: system.record(&finished), enumerated: finished.note.take() };
+        let is_usual_failure = matches!(finished.input.small, Some(Small::Failure(_)));
+        let entry = Entry { record: system.record(&finished), enumerated: finished.note.take(), is_usual_failure };
         done += u64::from(!finished.input.is_canary);
         is_caught.fetch_or(entry.record.is_caught(), Ordering::Relaxed);
 
@@ -334,8 +344,9 @@ impl Hunt<'_> {
 
         let mut earlier = Earlier { base: logged.header.base, spent: logged.spent, ..Earlier::default() };
         let mut records = Vec::new();
-        for (number, Entry { record, enumerated }) in logged.runs {
+        for (number, Entry { record, enumerated, is_usual_failure }) in logged.runs {
             match enumerated {
+                None if is_usual_failure => _ = earlier.usual_failures.insert(number),
                 Some(note) => earlier.enumerated.push((number, note)),
                 None => _ = earlier.done.insert((number, record.is_canary())),
             }
@@ -355,6 +366,25 @@ impl Hunt<'_> {
         let count = turns.len() as u64;
         let seed = Seed(base.0.wrapping_add(if self.seeds.is_some() { number / count } else { number }));
         Input::new(turns[(number % count) as usize], seed)
+    }
+
+    /// Those that are still to run. A hunt that has only storms, or only an enumeration, has none.
+    fn usual_failures(
+        &self,
+        system: &impl SystemUnderTest,
+        earlier: &Earlier,
+    ) -> impl Iterator<Item = Due<Ticket>> + Send {
+        let is_mixed = matches!(self.enumeration, Some(Enumeration::Beside(_)));
+        let all = if is_mixed { system.usual_failures() } else { Vec::new() };
+
+        let shard = self.limits.shard;
+        let is_due = move |number: &u64| shard.is_none_or(|shard| shard.has(*number));
+        let left = (0..).zip(all).filter(move |(number, _)| is_due(number) && !earlier.usual_failures.contains(number));
+
+        left.map(|(number, failure)| {
+            let input = Input { small: Some(Small::Failure(failure)), ..Input::new(0, earlier.base) };
+            Due { number, input, ticket: Ticket::Nobody }
+        })
     }
 
     /// The rounds of the enumeration, each with its number. The shards of a whole enumeration share every round.

@@ -102,7 +102,7 @@ pub fn merge<R: Record>(hunts: &[&LoggedHunt], into: Option<&Path>) -> Result<Me
         merged.note_unfinished(hunt, done, logged.ended);
         merged.took = merged.took.max(logged.spent);
 
-        for ((number, Entry { record, enumerated }), at) in logged.runs.into_iter().zip(logged.times) {
+        for ((number, Entry { record, enumerated, .. }), at) in logged.runs.into_iter().zip(logged.times) {
             if let Some(note) = enumerated {
                 merged.sites.get_or_insert_default().add(&note);
             }

@@ -41,7 +41,7 @@ mod tests;
 
 pub use crate::harness::search::boots::{Boots, NoCopy};
 pub use crate::harness::search::resident::{CopyRequest, Resident, Unanswered};
-pub use crate::harness::sites::{Part, Party, Small, Survey, Surveyor, Terms, Try};
+pub use crate::harness::sites::{Part, Party, Small, Survey, Surveyor, Terms, Try, UsualFailure};
 pub use crate::harness::wording::{counted, counter};
 pub use command::shell_word;
 pub use enumeration::{Enumeration, SITES, Share, SiteCoverage};

@@ -15,7 +15,7 @@ use crate::base::Seed;
 use crate::harness::search::child::Surroundings;
 use crate::harness::search::probe::Feedback;
 use crate::harness::search::shrink::Pass;
-use crate::harness::sites::{Small, Survey};
+use crate::harness::sites::{Small, Survey, UsualFailure};
 use crate::harness::variation::Branch;
 
 /// The cache, a scenario of executables, or a Rust test. Each run has a process of its own.
@@ -33,6 +33,11 @@ pub trait SystemUnderTest: Sync {
     /// The order in which the first `storms` scenarios take turns in a hunt. A cheap one may come several times.
     fn turns(&self, storms: usize) -> Vec<usize> {
         (0..storms).collect()
+    }
+
+    /// The failures of its first scenario that a hunt tries before any other run.
+    fn usual_failures(&self) -> Vec<UsualFailure> {
+        Vec::new()
     }
 
     /// Whether a variation changes the runs of this scenario.

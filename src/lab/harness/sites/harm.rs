@@ -117,6 +117,18 @@ pub enum Small {
     Calm {},
     /// The calm run with faults at sites.
     Try(Try),
+    /// One usual failure of an application's dependency.
+    Failure(UsualFailure),
+}
+
+/// The system knows the steps of each name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UsualFailure {
+    /// Such as `restart`.
+    pub name: String,
+    /// A service or a role.
+    pub of: String,
 }
 
 /// One or two faults, each at a site.
@@ -154,6 +166,7 @@ impl fmt::Display for Small {
         match self {
             Self::Storm {} => f.write_str("small storm"),
             Self::Calm {} => f.write_str("fault-free run"),
+            Self::Failure(UsualFailure { name, of }) => write!(f, "{name} of {of}"),
             Self::Try(own) => {
                 let at_once = own.moments.chunk_by(|one, next| delay_of(one) == delay_of(next));
                 f.write_str(&Vec::from_iter(at_once.map(describe)).join(", then "))

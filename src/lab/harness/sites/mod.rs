@@ -22,6 +22,6 @@ mod surveyor;
 mod weak_spots;
 
 pub(crate) use self::api_line::API_SERVER;
-pub use self::harm::{Harm, Small, Try};
+pub use self::harm::{Harm, Small, Try, UsualFailure};
 pub use self::site::{Part, Party, Site, Survey, Terms};
 pub use self::surveyor::Surveyor;

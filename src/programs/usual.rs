@@ -1,0 +1,253 @@
+//! The usual failures of an application's dependencies. `assess` tries them, and a hunt begins with them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use stormglass_kernel::runtime::matches;
+use stormglass_lab::__private::Planned;
+use stormglass_lab::__private::driver::UsualFailure;
+use stormglass_lab::harness::value::Span;
+
+use crate::Scenario;
+use crate::scenario::{RunKeys, TEST_RUNNER, read_steps};
+
+/// The failures of an assessment, each with what happens. The cheap ones come first.
+pub const ASSESSED: [(&str, &str); 9] = [
+    ("restart", "it stops in order, and starts again after 2 s"),
+    ("reset", "its connections are reset"),
+    ("refused", "its connections are reset, and it refuses new ones for 20 s"),
+    ("silence", "nothing reaches it or comes from it for 20 s"),
+    ("move", "its host vanishes without a word, and its name leads to a new one"),
+    (PRIMARY_CRASH, "the primary is killed; it stays down if a replica takes over within 90 s"),
+    (OLDER_VOLUME, "it starts again on a snapshot of its volumes that is 10 s old"),
+    ("minutes-down", "it is down for 5 minutes"),
+    (HOUR_DOWN, "it is down for an hour"),
+];
+/// Those of a hunt, in their order. A restart of the JVM costs more than most failures, so the failovers come first.
+const HUNTED: [&str; 15] = [
+    UNSEEN_FAILOVER,
+    PRIMARY_CRASH,
+    "restart",
+    "move",
+    "minutes-down",
+    "pause",
+    "lost-at-message-1",
+    "lost-at-message-2",
+    "lost-at-message-3",
+    "reset",
+    "refused",
+    "silence",
+    "lost-at-message-4",
+    OLDER_VOLUME,
+    HOUR_DOWN,
+];
+const PRIMARY_CRASH: &str = "primary-crash";
+const UNSEEN_FAILOVER: &str = "unseen-failover";
+const OLDER_VOLUME: &str = "older-volume";
+pub const HOUR_DOWN: &str = "hour-down";
+
+/// A first pass of the tests opens the application's connections in this time.
+const WARM_UP: &str = "3s";
+/// A Sentinel learns of the replicas within ten seconds, and cannot fail over before.
+const WARM_UP_OF_REPLICAS: &str = "15s";
+/// A moment may come so late.
+const MOMENT_WITHIN: Duration = Duration::from_secs(20);
+/// The load goes on for this long after the last fault has ended.
+const AFTERMATH: Duration = Duration::from_secs(1);
+
+/// The steps of one usual failure.
+pub struct Script {
+    pub steps: Vec<Planned>,
+    pub run_keys: RunKeys,
+}
+
+/// A service, or a role whose holder stands for the replicas too.
+struct Dependency<'s> {
+    name: &'s str,
+    is_role: bool,
+    /// What a step names.
+    targets: Vec<String>,
+    /// The hosts that such a step can hit.
+    hosts: Vec<String>,
+}
+
+/// One step for each target.
+fn each(kind: &str, key: &str, targets: &[String], others: &Value) -> Vec<Value> {
+    let step = |target: &String| {
+        let mut keys = others.clone();
+        keys[key] = json!(target);
+        json!({kind: keys})
+    };
+    targets.iter().map(step).collect()
+}
+
+/// When the last of these steps ends at the latest.
+fn end_of(steps: &[Planned]) -> Duration {
+    let mut now = Duration::ZERO;
+    let mut end = Duration::ZERO;
+
+    for step in steps {
+        now += if matches!(step, Planned::Moment(_)) { MOMENT_WITHIN } else { step.wait() };
+        end = end.max(now + step.act().and_then(|act| act.lasting).unwrap_or_default().0);
+    }
+    end
+}
+
+impl Scenario {
+    /// Why it has no usual failures.
+    fn why_without_usual_failures(&self) -> Option<&'static str> {
+        if self.dependencies.as_ref().is_none_or(BTreeSet::is_empty) {
+            Some("it has no `dependencies`")
+        } else if self.is_on_kubernetes() {
+            Some("it has `manifests`, and only the dependencies of a compose file are assessed")
+        } else if self.all_programs().next().is_some() {
+            Some("it has programs of its own, which are told the length of a run when it boots")
+        } else if self.boot.is_some() {
+            Some("it has `boot`")
+        } else {
+            None
+        }
+    }
+
+    /// This scenario as `assess` runs it. The error says why it cannot be assessed.
+    pub fn for_assessment(mut self) -> Result<Self, String> {
+        if let Some(why) = self.why_without_usual_failures() {
+            return Err(why.into());
+        }
+        self.tests.as_mut().ok_or("it has no `tests`, whose outage is measured; see `new --tests`")?.timed = true;
+        Ok(self)
+    }
+
+    fn hosts_of(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let containers = self.deployment.containers.iter().filter(|container| is_wanted(&container.service));
+        containers.map(|container| container.host.clone()).collect()
+    }
+
+    /// The roles come first.
+    fn usual_targets(&self) -> Vec<Dependency<'_>> {
+        let mut all = Vec::new();
+
+        for (name, role) in self.roles.iter().filter(|(name, _)| self.is_host_of_dependency(name)) {
+            let mut hosts = self.server_hosts();
+            hosts.retain(|host| role.on.names().iter().any(|pattern| matches(pattern, host)));
+            all.push(Dependency { name, is_role: true, targets: vec![name.clone()], hosts });
+        }
+
+        for name in self.dependencies.iter().flatten() {
+            let hosts = self.hosts_of(|service| service == name);
+            let has_role = all.iter().any(|other| hosts.iter().any(|host| other.hosts.contains(host)));
+            let is_job = self.jobs.contains(name) || self.deployment.jobs.contains(name);
+            if !has_role && !is_job {
+                all.push(Dependency { name, is_role: false, targets: hosts.clone(), hosts });
+            }
+        }
+        all
+    }
+
+    /// The names of the services and the roles that have usual failures.
+    pub fn assessed_dependencies(&self) -> Vec<String> {
+        self.usual_targets().iter().map(|dependency| dependency.name.into()).collect()
+    }
+
+    fn written_steps(&self, name: &str, dependency: &Dependency<'_>) -> Result<Vec<Value>, String> {
+        let own_services = self.own_services();
+        let mut callers = self.hosts_of(|service| own_services.contains(&service));
+        if callers.is_empty() {
+            callers.push(TEST_RUNNER.into());
+        }
+        let targets = &dependency.targets;
+
+        let wait = |time: &str| vec![json!({"wait": time})];
+        let on_hosts = |kind: &str, time: &str| each(kind, "target", targets, &json!({"for": time}));
+        let kill = |time: &str| each("kill", "target", targets, &json!({"restart_after": time}));
+        let silence = |time: &str| each("partition", "from", targets, &json!({"for": time}));
+        let reset = || each("reset_connections", "from", targets, &json!({"to": callers}));
+
+        let steps = match name {
+            "restart" => vec![on_hosts("terminate", "2s")],
+            "reset" => vec![reset()],
+            "refused" => {
+                let refusal = json!({"from": callers, "how": "refused", "for": "20s"});
+                vec![each("connect_fails", "to", targets, &refusal), reset()]
+            }
+            "silence" => vec![silence("20s")],
+            "pause" => vec![on_hosts("freeze", "5s")],
+            "move" if dependency.hosts.iter().any(|host| self.deployment.has_fixed_address(host)) => {
+                return Err("it has a fixed or shared address".into());
+            }
+            // The partition swallows the ends of the connections.
+            "move" => vec![silence("15s"), wait("1s"), on_hosts("new_address", "2s")],
+            OLDER_VOLUME => vec![on_hosts("restore_volumes", "10s"), wait("15s")],
+            "minutes-down" => vec![on_hosts("terminate", "5m")],
+            HOUR_DOWN if !self.workloads.is_empty() => return Err("an hour of `workloads` takes too long".into()),
+            HOUR_DOWN => vec![on_hosts("terminate", "1h")],
+            PRIMARY_CRASH | UNSEEN_FAILOVER if !dependency.is_role => return Err("it has no replica".into()),
+            PRIMARY_CRASH => vec![kill("90s")],
+            // The application hears nothing of the failover, and the old primary is back before the application is.
+            UNSEEN_FAILOVER => {
+                let all = self.hosts_of(|service| self.is_dependency(service));
+                let cut = each("partition", "from", &callers, &json!({"to": all, "for": "70s"}));
+                vec![cut, each("reset_connections", "from", &callers, &json!({"to": all})), kill("45s")]
+            }
+            // It hangs and then vanishes, at one message of the application's recovery.
+            _ => {
+                let nth = name.strip_prefix("lost-at-message-").and_then(|nth| nth.parse::<u32>().ok());
+                let nth = nth.ok_or("there is no such failure")?;
+                let moment =
+                    json!({"says": "net data", "on": dependency.hosts, "nth": nth, "within": Span(MOMENT_WITHIN)});
+
+                let vanishing = [on_hosts("freeze", "2s"), wait("1s"), on_hosts("silent_kill", "2s")].concat();
+                vec![reset(), vec![json!({"moment": moment})], vanishing]
+            }
+        };
+        Ok([wait(if dependency.is_role { WARM_UP_OF_REPLICAS } else { WARM_UP }), steps.concat()].concat())
+    }
+
+    /// The error says why this dependency cannot have that failure.
+    pub(crate) fn script_of(&self, failure: &UsualFailure) -> Result<Script, String> {
+        if let Some(why) = self.why_without_usual_failures() {
+            return Err(why.into());
+        }
+        let all = self.usual_targets();
+        let dependency = all.iter().find(|dependency| dependency.name == failure.of).ok_or("it is no dependency")?;
+
+        // Each step has its duration, so the length of the run can follow from them.
+        let numbered = read_steps(&self.written_steps(&failure.name, dependency)?, Span::secs(24 * 3600))?;
+        let steps = Vec::from_iter(numbered.into_iter().map(|entry| entry.step));
+
+        let mut run_keys = RunKeys { lasting: Span(end_of(&steps) + AFTERMATH), ..self.run_keys() };
+        if failure.name == PRIMARY_CRASH {
+            run_keys.stay_down.insert(failure.of.clone());
+        }
+        Ok(Script { steps, run_keys })
+    }
+
+    /// Those that a hunt begins with. They keep to what the scenario says of its storm.
+    pub(crate) fn hunted_failures(&self) -> Vec<UsualFailure> {
+        // Written steps may prepare the system for any fault.
+        let Some(storm) = self.storm.as_ref().filter(|storm| storm.only.is_none() && self.script.is_none()) else {
+            return Vec::new();
+        };
+
+        let spared = storm.spare.as_ref().map_or(&[][..], |hosts| hosts.names());
+        let mut dependencies = self.usual_targets();
+        dependencies.retain(|own| !own.hosts.iter().any(|host| spared.iter().any(|pattern| matches(pattern, host))));
+
+        let is_wanted = |kind: &str| match kind {
+            "restore_volumes" => storm.with.iter().any(|name| name == kind),
+            _ => storm.without.iter().all(|name| name != kind),
+        };
+        let is_allowed = |failure: &UsualFailure| {
+            let script = self.script_of(failure);
+            script.is_ok_and(|script| script.steps.iter().filter_map(Planned::act).all(|act| is_wanted(act.kind.name)))
+        };
+
+        let mut all = Vec::new();
+        for name in HUNTED {
+            let of_each = dependencies.iter().map(|own| UsualFailure { name: name.into(), of: own.name.into() });
+            all.extend(of_each.filter(is_allowed));
+        }
+        all
+    }
+}
