@@ -15,17 +15,21 @@ use stormglass_cache_sim::search::assess::{Request, Stopped, replace};
 use stormglass_cache_sim::search::moved::from_here;
 use stormglass_cache_sim::search::results::FailOn;
 
+use stormglass_programs::{ASSESSED, Scenario};
+
 use super::run::{Format, bar};
 use super::seeds::Seeds;
 use super::timeout::Timeout;
-use super::{BAD_INPUT, UNWRITTEN, os, scenario, upstream};
+use super::{BAD_INPUT, UNWRITTEN, executables, os, scenario, upstream};
+use crate::base::Seed;
 use crate::driver::read_known;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-Exit codes: 0; 11 above --max-outage; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.
+Exit codes: 0; 11 above --max-outage, or if an application stays broken; 20 with --fail-on data-loss; 13 if the cache does not serve without a failure; otherwise that of a run that violates an invariant. The limits apply to the first configuration.
 
 Examples:
+  stormglass assess shop
   stormglass assess dataset.yaml runtime.yaml
   stormglass assess dataset.yaml three-masters.yaml --against dataset.yaml one-master.yaml
   stormglass assess cache.yaml --max-outage 30s --fail-on data-loss --format junit > assess.xml
@@ -36,26 +40,26 @@ Examples:
 /// Most seeds of one failure: their outcomes are kept in memory.
 const SEEDS_MAX: usize = 1000;
 
-/// Measure how long clients stall, and what is lost, when a Dataset and its runtime meet common failures.
+/// Measure the outages that common failures cause, in your application or in a Dataset and its runtime.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// Files or folders with a Dataset, its runtime, other objects such as Secrets, and Chaos Mesh experiments, each
+    /// The scenario of an application. Or files or folders with a Dataset, its runtime, other objects such as Secrets, and Chaos Mesh experiments, each
     /// file of which becomes one more failure; `-` is standard input.
     #[arg(required = true, value_name = "MANIFEST")]
     manifests: Vec<String>,
-    /// All files of another configuration, to compare on the same nodes and seeds.
+    /// Another scenario, or all files of another configuration, to compare on the same nodes and seeds.
     #[arg(long, value_name = "OTHER", num_args = 1..)]
     against: Vec<String>,
     /// Measure real Alluxio 2.9 from this directory, and print the model's figures beside it.
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
     upstream: Option<PathBuf>,
-    /// The seeds of each failure, at most 1,000; with --upstream the default is 0..2.
-    #[arg(long, value_name = "A..B", default_value = "0..20", default_value_if("upstream", IsPresent, "0..2"))]
-    seeds: Seeds,
+    /// The seeds of each failure, at most 1,000 [default: 0..20; 0..2 with --upstream; 0..1 for an application].
+    #[arg(long, value_name = "A..B")]
+    pub seeds: Option<Seeds>,
     /// Run only these failures [default: all but storm].
     #[arg(long, value_name = "FAILURE", value_delimiter = ',', value_parser = names())]
-    only: Vec<String>,
+    pub only: Vec<String>,
     /// How long a failed node, zone or under-store stays down, at most 1h.
     #[arg(long = "for", value_name = "TIME", default_value = "1m", value_parser = up_to_an_hour)]
     lasting: Span,
@@ -82,7 +86,7 @@ pub struct Args {
     store_latency: Span,
     /// Fail if a client stalls for longer than this in any run.
     #[arg(long, value_name = "TIME")]
-    max_outage: Option<Span>,
+    pub max_outage: Option<Span>,
     /// Fail if any run loses data, or if the configuration allows a known loss of the real release.
     #[arg(long, value_enum, value_name = "VERDICT")]
     fail_on: Option<FailOn>,
@@ -91,19 +95,19 @@ pub struct Args {
     known: Option<PathBuf>,
     /// Output folder for the HTML page, and for the scenarios that replay the runs.
     #[arg(long, value_name = "DIR", default_value = "assessment")]
-    out: PathBuf,
+    pub out: PathBuf,
     /// Output format; JSON is one object for the whole assessment.
     #[arg(long, value_enum, default_value_t = Format::Text)]
-    format: Format,
+    pub format: Format,
     /// Parallel runs [default: the number of cores, or 1 with --upstream].
     #[arg(long, value_name = "N", default_value_if("upstream", IsPresent, "1"))]
-    jobs: Option<usize>,
+    pub jobs: Option<usize>,
     /// Wall-clock time after which one run is killed, such as 90s or 20m; with --upstream the default is 30m.
     #[arg(long, value_name = "TIME", default_value = "5m", default_value_if("upstream", IsPresent, "30m"))]
     pub timeout: Timeout,
     /// Print no progress.
     #[arg(long, short)]
-    quiet: bool,
+    pub quiet: bool,
 }
 
 fn names() -> PossibleValuesParser {
@@ -112,7 +116,9 @@ fn names() -> PossibleValuesParser {
     let chaos = PossibleValue::new(Failure::CHAOS)
         .help("the Chaos Mesh files among the manifests; chaos-1 to chaos-9 are one each");
     let each = (1..=9).map(|number| &*format!("{}-{number}", Failure::CHAOS).leak());
-    PossibleValuesParser::new(standard.chain([chaos]).chain(each.map(|name| PossibleValue::new(name).hide(true))))
+    let hidden = each.map(|name| PossibleValue::new(name).hide(true));
+    let of_application = ASSESSED.map(|(name, about)| PossibleValue::new(name).help(format!("a dependency: {about}")));
+    PossibleValuesParser::new(standard.chain([chaos]).chain(hidden).chain(of_application))
 }
 
 fn count(most: u64) -> RangedU64ValueParser<usize> {
@@ -132,11 +138,52 @@ fn up_to_an_hour(text: &str) -> Result<Span, String> {
     }
 }
 
+impl Args {
+    /// A flag that is given, and applies only to the cache.
+    pub fn flag_of_cache(&self) -> Option<&'static str> {
+        let flags = [
+            ("--upstream", self.upstream.is_some()),
+            ("--for", self.lasting != Span::secs(60)),
+            ("--nodes", self.nodes.is_some()),
+            ("--zones", self.zones != 3),
+            ("--clients", self.clients != 3),
+            ("--writes", self.writes),
+            ("--fluid", Ok(self.fluid) != fluid("v10")),
+            ("--fuse-recovery", self.fuse_recovery),
+            ("--store-latency", self.store_latency != Span::millis(10)),
+            ("--fail-on", self.fail_on.is_some()),
+        ];
+        flags.into_iter().find(|(_, is_given)| *is_given).map(|(flag, _)| flag)
+    }
+
+    /// The scenarios of executables that it names. None if it names manifests.
+    fn applications(&self) -> Option<Result<Vec<String>, String>> {
+        let paths = Vec::from_iter(self.manifests.iter().chain(&self.against).map(|name| scenario::resolve(name)));
+        let is_scenario = |path: &String| is_file(path) && Scenario::is_at(Path::new(path));
+        let first = paths.iter().find(|path| is_scenario(path))?;
+
+        if self.manifests.len() > 1 || self.against.len() > 1 || !paths.iter().all(is_scenario) {
+            return Some(Err(format!("{first} is a scenario; name only one, and at most one other with --against")));
+        }
+        Some(executables::require_platform(first).map(|()| paths.clone()))
+    }
+}
+
 /// Runs; gives the exit code.
 pub fn run(args: &Args) -> u8 {
-    let seeds = args.seeds.all();
+    let usual_seeds = if args.upstream.is_some() { 2 } else { 20 };
+    let seeds = args.seeds.map_or_else(|| (0..usual_seeds).map(Seed).collect(), |seeds| seeds.all());
     if seeds.len() > SEEDS_MAX {
         os::err(&format!("error: --seeds names {} seeds; write at most {SEEDS_MAX}\n", seeds.len()));
+        return BAD_INPUT;
+    }
+    if let Some(paths) = args.applications() {
+        return os::or_error(paths.and_then(|paths| executables::assess(&paths, args))).unwrap_or(BAD_INPUT);
+    }
+    if let Some((name, _)) = ASSESSED.iter().find(|(name, _)| args.only.iter().any(|own| own == name)) {
+        os::err(&format!(
+            "error: --only: `{name}` is a failure of an application's dependency, and not of the cache\n"
+        ));
         return BAD_INPUT;
     }
     let Some(known) = os::or_error(args.known.as_deref().map(read_known).transpose()) else { return BAD_INPUT };

@@ -5,11 +5,11 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Find and reproduce bugs, on any system:",
-        &["run", "hunt", "enumerate", "shrink", "explain", "check", "merge", "shell"],
+        &["run", "hunt", "enumerate", "shrink", "explain", "check", "merge", "shell", "assess"],
     ),
     ("Compose files only:", &["script"]),
     ("Write scenarios:", &["new", "list", "schema"]),
-    ("The built-in cache, simulated:", &["assess", "show", "compare", "planted", "engines"]),
+    ("The built-in cache, simulated:", &["show", "compare", "planted", "engines"]),
     ("The built-in cache, as real processes:", &["up", "serve", "mount", "fs"]),
 ];
 

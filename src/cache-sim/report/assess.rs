@@ -22,7 +22,7 @@ const CONCLUSION: &str = "conclusion";
 const LISTED: usize = 3;
 
 /// `12.3 s`.
-pub(super) fn seconds(millis: u64) -> String {
+pub fn seconds(millis: u64) -> String {
     format!("{:.1} s", millis as f64 / 1000.0)
 }
 
@@ -93,7 +93,7 @@ pub(super) fn figures(assessment: &Assessment) -> Table {
 }
 
 /// A titled list whose items may end in a command.
-pub(super) type Section = (String, Vec<(String, Option<String>)>);
+pub type Section = (String, Vec<(String, Option<String>)>);
 
 /// What each configuration comes to.
 pub(super) fn conclusions(assessment: &Assessment) -> Vec<Section> {
@@ -150,17 +150,20 @@ pub(super) fn details(assessment: &Assessment) -> Vec<Section> {
     sections.into_iter().filter(|(_, lines)| !lines.is_empty()).collect()
 }
 
+/// A section for a terminal, with an empty line after it.
+pub fn text_section((title, lines): &Section, paint: Paint) -> String {
+    let mut out = format!("{}\n", paint.strong(&visible_line(title)));
+    for (line, command) in lines {
+        let _ = writeln!(out, "  {}", visible_line(line));
+        out.extend(command.iter().map(|command| format!("    {}\n", paint.faint(command))));
+    }
+    out + "\n"
+}
+
 /// For a terminal. The table comes last, where the terminal stops, but for what fails.
 pub fn text(assessment: &Assessment, paint: Paint) -> String {
     let mut out = String::new();
-    let list = |out: &mut String, (title, lines): &Section| {
-        let _ = writeln!(out, "{}", paint.strong(&visible_line(title)));
-        for (line, command) in lines {
-            let _ = writeln!(out, "  {}", visible_line(line));
-            out.extend(command.iter().map(|command| format!("    {}\n", paint.faint(command))));
-        }
-        out.push('\n');
-    };
+    let list = |out: &mut String, section: &Section| *out += &text_section(section, paint);
     let (failed, others): (Vec<Section>, Vec<Section>) =
         details(assessment).into_iter().partition(|(title, _)| title == "failed");
     conclusions(assessment)
@@ -178,7 +181,7 @@ pub fn text(assessment: &Assessment, paint: Paint) -> String {
 }
 
 /// A table as HTML below its title, which Markdown takes too.
-pub(super) fn html_table(table: &Table) -> String {
+pub fn html_table(table: &Table) -> String {
     let row = |tag: &str, cells: &[String]| {
         format!(
             "<tr>{}</tr>\n",
@@ -194,7 +197,7 @@ pub(super) fn html_table(table: &Table) -> String {
 }
 
 /// Sections as HTML.
-pub(super) fn html_sections(sections: &[Section]) -> String {
+pub fn html_sections(sections: &[Section]) -> String {
     let item = |(line, command): &(String, Option<String>)| {
         let command = command.as_ref().map(|command| format!("<br><code>{}</code>", markup(&visible_line(command))));
         format!("<li>{}{}</li>\n", markup(&visible_line(line)), command.unwrap_or_default())

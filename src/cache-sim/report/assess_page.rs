@@ -27,16 +27,24 @@ pub fn page(assessment: &Assessment) -> String {
     let legend = marks(assessment).join("<br>");
     let mut sections = details(assessment);
     sections.reverse();
-    format!(
-        "{HEAD}<html lang=\"en\">\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-         <title>stormglass assess</title>\n<style>{}</style>\n<h1>Outage and data loss by failure</h1>\n{names}{}\
-         <p class=\"faint\">{}</p>\n<div class=\"plots\">{plots}</div>\n<div class=\"wide\">{}</div>\n<p class=\"faint\">{legend}</p>\n{}{}</html>\n",
-        include_str!("assess.css"),
+    let body = format!(
+        "{names}{}<p class=\"faint\">{}</p>\n<div class=\"plots\">{plots}</div>\n<div class=\"wide\">{}</div>\n\
+         <p class=\"faint\">{legend}</p>\n{}{}",
         html_sections(&conclusions(assessment)),
         assessment.method,
         html_table(&figures(assessment)),
         html_sections(&sections),
         html_sections(&assumed(assessment)),
+    );
+    document("Outage and data loss by failure", &body)
+}
+
+/// The page of any assessment, around its HTML.
+pub fn document(heading: &str, body: &str) -> String {
+    format!(
+        "{HEAD}<html lang=\"en\">\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
+         <title>stormglass assess</title>\n<style>{}</style>\n<h1>{heading}</h1>\n{body}</html>\n",
+        include_str!("assess.css"),
     )
 }
 

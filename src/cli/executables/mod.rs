@@ -1,5 +1,7 @@
 //! The commands on scenarios of executables.
 
+mod assess;
+mod assessment;
 mod many;
 mod one;
 mod script;
@@ -10,6 +12,7 @@ use std::time::Duration;
 
 use stormglass_programs::{DockerScript, Executables, Outcome, Scenario, Verbosity, Verdict};
 
+pub use self::assess::assess;
 pub use self::many::merge;
 pub use self::script::write_script;
 use super::run::Format;

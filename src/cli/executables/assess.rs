@@ -1,0 +1,153 @@
+//! `stormglass assess` on an application: what each usual failure of each dependency does to its tests.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use stormglass_cache_sim::search::assess::replace;
+use stormglass_programs::{ASSESSED, Executables, Outcome, Scenario, Verbosity, Verdict};
+
+use super::assessment::{Assessment, Cell, Effect};
+use crate::base::Seed;
+use crate::cli::assess::Args;
+use crate::cli::run::{Format, bar};
+use crate::cli::system::Ended;
+use crate::cli::{UNWRITTEN, os};
+use crate::driver::{Input, Small, Start, SystemUnderTest, UsualFailure, save_plan, shell_word};
+use crate::harness::search::{child, files};
+
+/// Every plan begins with this text, so no other file is replaced.
+const HEAD_OF_PLAN: &str = "# Written by stormglass ";
+
+/// One scenario, with the folder of its plans.
+struct Application {
+    path: String,
+    system: Executables,
+    folder: PathBuf,
+}
+
+/// Why there is no table.
+enum Stopped {
+    BadInput(String),
+    /// The deployment fails before any fault.
+    Unbooted(Box<Outcome>),
+}
+
+impl Application {
+    fn load(path: &str, folder: PathBuf, timeout: Duration) -> Result<Self, String> {
+        let scenario = Scenario::load(Path::new(path))?;
+        let scenario = scenario.for_assessment().map_err(|why| format!("{path} cannot be assessed: {why}"))?;
+        Ok(Self { path: path.into(), system: Executables::new(scenario, timeout, os::program()), folder })
+    }
+
+    /// Returns the command that replays the run.
+    fn save(&self, failure: &UsualFailure, outcome: &Outcome) -> Option<String> {
+        let path = self.folder.join(format!("{}-{}.yaml", failure.name, failure.of));
+        let written = if files::read(&path).is_some_and(|text| !text.starts_with(HEAD_OF_PLAN)) {
+            Err(std::io::Error::other("it exists, and assess did not write it; choose another --out"))
+        } else {
+            save_plan(&self.system, &Executables::plan(outcome), Some(outcome), &path)
+        };
+
+        written.inspect_err(|error| os::lost(&path.to_string_lossy(), error)).ok()?;
+        Some(format!("{} run {}", os::program(), shell_word(&path.to_string_lossy())))
+    }
+
+    /// A cell shows the worst of its runs.
+    fn cell(&self, failure: &UsualFailure, seeds: &[Seed]) -> Result<Cell, Stopped> {
+        let cell = |effect, replay| Cell { failure: failure.name.clone(), of: failure.of.clone(), effect, replay };
+        if let Some(why) = self.system.why_not(failure) {
+            return Ok(cell(Effect::NotRun { why }, None));
+        }
+
+        let mut runs = Vec::new();
+        for seed in seeds {
+            let input = Input { small: Some(Small::Failure(failure.clone())), ..Input::new(0, *seed) };
+            let outcome = self.system.run(&input, &Start::default()).outcome;
+
+            if outcome.verdict == Verdict::BadInput {
+                return Err(Stopped::BadInput(format!("{}: {}", self.path, outcome.message)));
+            }
+            if !outcome.has_booted() && outcome.verdict != Verdict::OverBudget {
+                return Err(Stopped::Unbooted(Box::new(outcome)));
+            }
+            runs.push((Effect::of(&outcome), outcome));
+        }
+
+        let (effect, outcome) = runs.into_iter().max_by_key(|(effect, _)| effect.severity()).unzip();
+        let replay = outcome.filter(|run| !run.trace_hash().is_empty()).and_then(|run| self.save(failure, &run));
+        Ok(cell(effect.unwrap_or(Effect::NotRun { why: "it has no seed".into() }), replay))
+    }
+
+    fn assess(&self, names: &[&str], args: &Args) -> Result<Vec<Cell>, Stopped> {
+        let mut failures = Vec::new();
+        for name in names {
+            let dependencies = self.system.scenario().assessed_dependencies();
+            failures.extend(dependencies.into_iter().map(|of| UsualFailure { name: (*name).into(), of }));
+        }
+
+        // The first cell shows whether the deployment boots, which each other one would try again.
+        let seeds = args.seeds.map_or_else(|| vec![Seed(0)], |seeds| seeds.all());
+        let bar = bar(failures.len(), args.quiet).with_message("assessing");
+        let mut cells = Vec::new();
+        let first = failures.iter().position(|failure| self.system.why_not(failure).is_none()).map_or(0, |at| at + 1);
+
+        for places in [0..first, first..failures.len()] {
+            let mut ended = Vec::new();
+            let run = |place: usize| (place, self.cell(&failures[place], &seeds));
+            child::each(places, args.jobs.unwrap_or_else(os::cores), run, |cell| {
+                bar.inc(1);
+                ended.push(cell);
+            });
+
+            ended.sort_by_key(|(place, _)| *place);
+            for (_, cell) in ended {
+                cells.push(cell.inspect_err(|_| bar.finish_and_clear())?);
+            }
+        }
+        bar.finish_and_clear();
+        Ok(cells)
+    }
+}
+
+/// `paths` are the scenario, and that of `--against`.
+pub fn assess(paths: &[String], args: &Args) -> Ended {
+    if let Some(flag) = args.flag_of_cache() {
+        return Err(format!("{flag} does not apply to an application; leave it out"));
+    }
+    let all = ASSESSED.map(|(name, _)| name);
+    if let Some(other) = args.only.iter().find(|name| !all.contains(&name.as_str())) {
+        return Err(format!("--only: an application has no failure `{other}`; it has {}", all.join(", ")));
+    }
+    let is_chosen = |name: &&str| args.only.is_empty() || args.only.iter().any(|own| own == name);
+    let names = Vec::from_iter(all.into_iter().filter(is_chosen));
+
+    let load = |(path, label): (&String, &str)| Application::load(path, args.out.join(label), args.timeout.0);
+    let applications: Vec<Application> = paths.iter().zip(["a", "b"]).map(load).collect::<Result<_, _>>()?;
+
+    let mut assessment = Assessment::new(args.max_outage.map(|limit| limit.0));
+    for application in &applications {
+        match application.assess(&names, args) {
+            Ok(cells) => assessment.add(&application.path, cells),
+            Err(Stopped::BadInput(why)) => return Err(why),
+            Err(Stopped::Unbooted(outcome)) => {
+                let text = outcome.text(&application.system.scenario().name, Verbosity::Brief);
+                os::err(&format!("error: {} does not work even without a failure\n{text}", application.path));
+                return Ok(outcome.verdict.exit_code());
+            }
+        }
+    }
+
+    match args.format {
+        Format::Text => os::painted(&assessment.text(os::out_paint())),
+        Format::Json => os::json(&assessment),
+        Format::Junit => os::out(&assessment.junit()),
+        Format::Markdown => os::out(&assessment.markdown()),
+    }
+
+    let page = args.out.join("index.html");
+    if let Err(error) = replace(&page, stormglass_cache_sim::report::assess_page::HEAD, &assessment.page()) {
+        os::lost(&page.to_string_lossy(), &error);
+        return Ok(UNWRITTEN);
+    }
+    Ok(assessment.verdict().exit_code())
+}

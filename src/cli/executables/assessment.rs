@@ -1,0 +1,237 @@
+//! The table of an application's assessment, in each format.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use stormglass_cache_sim::outcome::Table;
+use stormglass_cache_sim::report::assess::{Section, html_sections, html_table, seconds, text_section};
+use stormglass_cache_sim::report::table::render;
+use stormglass_cache_sim::report::{Paint, assess_page, ci};
+use stormglass_programs::{ASSESSED, Outcome, Verdict};
+
+const TITLE: &str = "how long after each failure the tests passed again";
+
+/// What one failure of one dependency has done.
+#[derive(Serialize)]
+#[serde(tag = "effect", rename_all = "snake_case")]
+pub enum Effect {
+    NotRun {
+        why: String,
+    },
+    /// `is_after_failover` says that the time counts from the crash of a primary which has stayed down.
+    Recovered {
+        outage_ms: u64,
+        is_after_failover: bool,
+    },
+    Failed {
+        verdict: Verdict,
+        message: String,
+        /// The service whose restart has ended the failure.
+        cured_by: Option<String>,
+        /// Whether only a dependency has failed. As in a hunt, that fails no command.
+        of_dependency: bool,
+    },
+}
+
+impl Effect {
+    pub fn of(outcome: &Outcome) -> Self {
+        match outcome.outage_of_tests {
+            _ if outcome.verdict == Verdict::Pass && !outcome.has_had_fault() => {
+                Self::NotRun { why: "it had no effect, as when no connection is open".into() }
+            }
+            // A restore is meant to lose data.
+            Some(outage) if outcome.verdict == Verdict::Pass || outcome.has_only_accepted_loss() => {
+                Self::Recovered { outage_ms: outage.time.as_millis() as u64, is_after_failover: outage.is_of_failover }
+            }
+            _ => Self::Failed {
+                verdict: outcome.verdict.max(Verdict::Vacuous),
+                message: outcome.message.clone(),
+                cured_by: outcome.cured_by.clone(),
+                of_dependency: outcome.is_of_dependency,
+            },
+        }
+    }
+
+    /// It orders the runs of one cell.
+    pub fn severity(&self) -> (bool, Option<Verdict>, u64) {
+        match self {
+            Self::NotRun { .. } => (false, None, 0),
+            Self::Recovered { outage_ms, .. } => (false, Some(Verdict::Pass), *outage_ms),
+            Self::Failed { verdict, of_dependency, .. } => (!of_dependency, Some(*verdict), 0),
+        }
+    }
+
+    fn in_brief(&self) -> String {
+        match self {
+            Self::NotRun { .. } => "-".into(),
+            Self::Recovered { outage_ms, is_after_failover: false } => seconds(*outage_ms),
+            Self::Recovered { outage_ms, .. } => format!("{} after the crash", seconds(*outage_ms)),
+            Self::Failed { of_dependency: true, .. } => "a dependency fails".into(),
+            Self::Failed { verdict: Verdict::LivenessViolation, cured_by, .. } => match cured_by {
+                Some(service) => format!("broken until {service} restarts"),
+                None => "broken, also after restarts".into(),
+            },
+            Self::Failed { verdict, .. } => verdict.to_string(),
+        }
+    }
+}
+
+#[derive(Serialize)]
+pub struct Cell {
+    pub failure: String,
+    #[serde(rename = "dependency")]
+    pub of: String,
+    #[serde(flatten)]
+    pub effect: Effect,
+    pub replay: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Configuration {
+    scenario: String,
+    cells: Vec<Cell>,
+}
+
+#[derive(Serialize)]
+pub struct Assessment {
+    /// Only the first one can fail the command.
+    configurations: Vec<Configuration>,
+    #[serde(skip)]
+    max_outage: Option<Duration>,
+}
+
+impl Assessment {
+    pub const fn new(max_outage: Option<Duration>) -> Self {
+        Self { configurations: Vec::new(), max_outage }
+    }
+
+    pub fn add(&mut self, scenario: &str, cells: Vec<Cell>) {
+        self.configurations.push(Configuration { scenario: scenario.into(), cells });
+    }
+
+    /// Each with the name of its column, and with whether it can fail the command.
+    fn cells(&self) -> Vec<(&Cell, String, bool)> {
+        let labels = if self.configurations.len() > 1 { [" A", " B"] } else { ["", ""] };
+
+        let mut all = Vec::new();
+        for (number, configuration) in self.configurations.iter().enumerate() {
+            let column = |cell: &Cell| format!("{}{}", cell.of, labels[number]);
+            all.extend(configuration.cells.iter().map(|cell| (cell, column(cell), number == 0)));
+        }
+        all
+    }
+
+    /// Why a cell of the first configuration fails the command.
+    fn problem_of(&self, cell: &Cell) -> Option<(Verdict, String)> {
+        match &cell.effect {
+            Effect::Failed { verdict, message, of_dependency: false, .. } => Some((*verdict, message.clone())),
+            Effect::Recovered { outage_ms, .. } => {
+                let limit = self.max_outage.filter(|limit| Duration::from_millis(*outage_ms) > *limit)?;
+                let why = format!("the tests passed again after {}; --max-outage is {limit:?}", seconds(*outage_ms));
+                Some((Verdict::LivenessViolation, why))
+            }
+            _ => None,
+        }
+    }
+
+    /// It is vacuous unless some failure has shown the application to recover or to fail.
+    pub fn verdict(&self) -> Verdict {
+        let cells = self.configurations.iter().take(1).flat_map(|first| &first.cells);
+        let has_recovered = cells.clone().any(|cell| matches!(cell.effect, Effect::Recovered { .. }));
+
+        let worst = cells.filter_map(|cell| Some(self.problem_of(cell)?.0)).max();
+        worst.unwrap_or(if has_recovered { Verdict::Pass } else { Verdict::Vacuous })
+    }
+
+    fn table(&self) -> Table {
+        let cells = self.cells();
+        let mut columns = vec!["FAILURE".to_owned()];
+        for (_, column, _) in &cells {
+            if !columns[1..].contains(column) {
+                columns.push(column.clone());
+            }
+        }
+
+        let mut rows = Vec::new();
+        for (name, _) in ASSESSED {
+            let own = Vec::from_iter(cells.iter().filter(|(cell, ..)| cell.failure == name));
+            if !own.is_empty() {
+                let texts = own.iter().map(|(cell, ..)| cell.effect.in_brief());
+                rows.push([name.to_owned()].into_iter().chain(texts).collect());
+            }
+        }
+        Table { title: TITLE.into(), columns, rows }
+    }
+
+    /// What fails comes last.
+    fn sections(&self) -> Vec<Section> {
+        let mut sections =
+            ["configurations", "replay", "not run", "failed"].map(|title| (title.to_owned(), Vec::new()));
+        let [configurations, replays, skipped, failed] = sections.each_mut().map(|(_, lines)| lines);
+
+        if let [a, b] = &self.configurations[..] {
+            configurations
+                .extend([("A", a), ("B", b)].map(|(label, own)| (format!("{label}: {}", own.scenario), None)));
+        }
+
+        for (cell, column, can_fail) in self.cells() {
+            let name = format!("{} of {column}", cell.failure);
+            let first_line = |text: &str| format!("{name}: {}", text.lines().next().unwrap_or_default());
+            let about = ASSESSED.iter().find(|(own, _)| *own == cell.failure).map_or("", |(_, about)| about);
+
+            match (&cell.effect, self.problem_of(cell).filter(|_| can_fail)) {
+                (_, Some((_, why))) => failed.push((first_line(&why), cell.replay.clone())),
+                (Effect::NotRun { why }, _) => skipped.push((first_line(why), None)),
+                (Effect::Failed { message, .. }, _) => replays.push((first_line(message), cell.replay.clone())),
+                (Effect::Recovered { .. }, _) => replays.push((first_line(about), cell.replay.clone())),
+            }
+        }
+        sections.into_iter().filter(|(_, lines)| !lines.is_empty()).collect()
+    }
+
+    /// The table comes last, where the terminal stops, but for what fails.
+    pub fn text(&self, paint: Paint) -> String {
+        let (failed, others): (Vec<Section>, _) = self.sections().into_iter().partition(|(title, _)| title == "failed");
+        let listed = |sections: &[Section]| String::from_iter(sections.iter().map(|own| text_section(own, paint)));
+
+        let text =
+            format!("{}{}\n{}\n{}", listed(&others), paint.strong(TITLE), render(&self.table(), 0), listed(&failed));
+        format!("{}\n", text.trim_end())
+    }
+
+    fn html(&self) -> String {
+        let mut sections = self.sections();
+        sections.reverse();
+        format!("<div class=\"wide\">{}</div>\n{}", html_table(&self.table()), html_sections(&sections))
+    }
+
+    pub fn markdown(&self) -> String {
+        let result = if self.verdict() == Verdict::Pass { "passed" } else { "failed" };
+        format!("### stormglass assess: {result}\n\n{}", self.html())
+    }
+
+    pub fn page(&self) -> String {
+        assess_page::document("Recovery by failure and dependency", &self.html())
+    }
+
+    /// A case for each cell of the first configuration that was run.
+    pub fn junit(&self) -> String {
+        let mut cases = Vec::new();
+
+        for first in self.configurations.iter().take(1) {
+            for cell in first.cells.iter().filter(|cell| !matches!(cell.effect, Effect::NotRun { .. })) {
+                let again = cell.replay.clone().unwrap_or_default();
+                let failure =
+                    self.problem_of(cell).map(|(verdict, text)| ci::Failure { kind: verdict.to_string(), text, again });
+                let name = format!("{} of {}", cell.failure, cell.of);
+                cases.push(ci::Case { group: first.scenario.clone(), name, failure });
+            }
+        }
+        if self.verdict() == Verdict::Vacuous && cases.iter().all(|case| case.failure.is_none()) {
+            let text = "no failure has shown whether the application recovers".into();
+            let failure = Some(ci::Failure { kind: Verdict::Vacuous.to_string(), text, again: String::new() });
+            cases.push(ci::Case { group: "assess".into(), name: "any failure".into(), failure });
+        }
+        ci::junit_with_output(&cases, "figures", &self.text(Paint::PLAIN))
+    }
+}
