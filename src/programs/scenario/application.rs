@@ -46,7 +46,7 @@ impl Scenario {
             return Err(format!("there is no `{unknown}` for `dependencies` or `must_survive`; there are: {known}"));
         }
 
-        let has_own_service = !self.own_services().is_empty() || !self.servers.is_empty();
+        let has_own_service = !self.own_services().is_empty() || !self.servers.is_empty() || self.tests.is_some();
         require(
             !self.is_application() || has_own_service,
             "every service is in `dependencies`, so none is under test; take yours off that list, or leave the key out",

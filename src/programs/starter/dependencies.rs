@@ -117,12 +117,13 @@ pub fn among(all: &[Outline], has_tests: bool) -> Option<BTreeSet<String>> {
 
     // A proxy in front of a database makes no application, and nor does a container that only runs the database's tools.
     let images = BTreeSet::from_iter(servers.iter().filter(|server| is_stock(server)).map(|server| &server.image));
-    let is_application = |server: &&Outline| {
-        has_tests || dependencies.is_empty() || !is_proxy(server) && !images.contains(&server.image)
-    };
+    let is_application =
+        |server: &&Outline| dependencies.is_empty() || !is_proxy(server) && !images.contains(&server.image);
 
     let mut own = servers.iter().copied().filter(|server| !dependencies.contains(&server.name));
-    own.any(|server| is_application(&server)).then_some(dependencies)
+
+    // Beside databases alone, the application runs within its tests.
+    (has_tests || own.any(|server| is_application(&server))).then_some(dependencies)
 }
 
 #[cfg(test)]

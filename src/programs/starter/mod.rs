@@ -83,6 +83,20 @@ fn database_workloads(servers: &[Outline]) -> (String, Vec<String>) {
     (entries, coverage)
 }
 
+/// A role for each replicated dependency, with its hosts.
+fn primaries_among(servers: &[Outline], dependencies: &BTreeSet<String>) -> Vec<(String, Vec<String>)> {
+    let is_of_dependency =
+        |host: &String| servers.iter().any(|own| own.hosts.contains(host) && dependencies.contains(&own.name));
+    let is_replicated = |hosts: &[String]| hosts.len() > 1 && hosts.iter().all(is_of_dependency);
+    let databases =
+        databases_among(servers).into_iter().filter(|(system, hosts)| system.has_leader() && is_replicated(hosts));
+
+    let names = ["primary".into(), "leader".into()].into_iter().chain((2..).map(|number| format!("primary-{number}")));
+    let free =
+        names.filter(|name: &String| servers.iter().all(|server| server.name != *name && !server.hosts.contains(name)));
+    free.zip(databases).map(|(name, (_, hosts))| (name, hosts)).collect()
+}
+
 fn listed(names: &BTreeSet<String>) -> String {
     Vec::from_iter(names.iter().map(|name| format!("`{name}`"))).join(", ")
 }
@@ -92,7 +106,9 @@ fn coverage_of_application(servers: &[Outline], dependencies: &BTreeSet<String>,
     let running = servers.iter().filter(|server| !server.is_job);
     let own = &BTreeSet::from_iter(running.map(|server| server.name.clone())) - dependencies;
 
-    let mut lines = vec![format!("your services: {}", listed(&own))];
+    let own_services =
+        if own.is_empty() { "none, so your code runs only within the tests".into() } else { listed(&own) };
+    let mut lines = vec![format!("your services: {own_services}")];
     if !dependencies.is_empty() {
         lines.push(format!("their dependencies: {}; correct `dependencies` if that is wrong", listed(dependencies)));
     }
@@ -176,6 +192,14 @@ pub fn starter(name: &str, sources: &[PathBuf], tests: Option<&str>, findings: &
                 "accepted: a loss of writes that the settings of {} allow; see `may_lose`",
                 listed(&may_lose)
             ));
+        }
+    }
+    let primaries = dependencies.as_ref().map(|names| primaries_among(&servers, names)).unwrap_or_default();
+    if !primaries.is_empty() {
+        application += "\n# The simulator asks these replicas which of them is the primary, and aims faults at that one.\nroles:\n";
+        for (name, hosts) in &primaries {
+            application += &format!("  {name}: {{on: {}}}\n", json!(hosts));
+            coverage.push(format!("covered: failovers among {}, whose role is `{name}`", hosts.join(", ")));
         }
     }
     if !facts.jobs.is_empty() {

@@ -19,6 +19,14 @@ const IMAGES_OF_TOOLS: [(&str, &str); 6] = [
     ("schemathesis", "schemathesis/schemathesis:stable"),
     ("st", "schemathesis/schemathesis:stable"),
 ];
+/// Where no service has the team's code, a tool runs in the official image of its language.
+const IMAGES_OF_LANGUAGES: [(&str, &str); 5] = [
+    ("eclipse-temurin", "java"),
+    ("gradle", "gradle gradlew"),
+    ("maven", "mvn mvnw"),
+    ("node", "node npm npx"),
+    ("python", "pytest python python3"),
+];
 /// A tool looks for its tests in these folders, if its command names none.
 const TEST_FOLDERS: [&str; 7] = ["__tests__", "e2e", "features", "integration", "spec", "test", "tests"];
 /// The beginnings of the names of the files that configure a test tool.
@@ -74,9 +82,9 @@ fn needed(command: &TestCommand, entries: &BTreeSet<String>, is_package: impl Fn
 }
 
 /// The tests most likely fit the service that has the team's code, and that its users reach.
-fn likely_server<'a>(servers: &'a [Outline], dependencies: &BTreeSet<String>) -> Result<&'a Outline, String> {
+fn likely_server<'a>(servers: &'a [Outline], dependencies: &BTreeSet<String>) -> Option<&'a Outline> {
     let candidates = servers.iter().filter(|server| !server.is_job && !dependencies.contains(&server.name));
-    let best = candidates.min_by_key(|server| {
+    candidates.min_by_key(|server| {
         let has_usual_name = USUAL_SERVICES.contains(&server.name.as_str());
         (
             is_proxy(server),
@@ -85,8 +93,7 @@ fn likely_server<'a>(servers: &'a [Outline], dependencies: &BTreeSet<String>) ->
             server.ports.is_empty(),
             !has_usual_name,
         )
-    });
-    best.ok_or_else(|| "no service keeps running, so the tests have nothing to call".into())
+    })
 }
 
 /// The lines of the key. `here` is the working directory, and the scenario is one level below it.
@@ -99,7 +106,8 @@ pub fn lines(
 ) -> Result<String, String> {
     if let Some(tool) = build_tool(command) {
         deployment.warnings.insert(format!(
-            "`{tool}` compiles the tests in each boot, without the internet; so their image needs the tool and all libraries"
+            "`{tool}` compiles the tests in each boot, without the internet; so their image needs the tool and all libraries; \
+             for the JVM, see docs/how-to/jvm.md"
         ));
     }
 
@@ -117,28 +125,40 @@ pub fn lines(
             keys.push(("service", json!(service)));
             keys.extend(command.directory.as_ref().map(|directory| ("directory", json!(directory))));
         }
-        None => keys.extend(guessed_place(command, deployment, likely_server(servers, dependencies)?, here)?),
+        None => keys.extend(guessed_place(command, deployment, likely_server(servers, dependencies), here)?),
     }
     Ok(keys.iter().fold("tests:\n".into(), |text, (key, value)| format!("{text}  {key}: {value}\n")))
+}
+
+fn image_of_language(command: &TestCommand) -> Result<&'static str, String> {
+    let programs = Vec::from_iter(command.programs().into_iter().filter_map(|program| program.rsplit('/').next()));
+    let found = IMAGES_OF_LANGUAGES.iter().find(|(_, tools)| tools.split(' ').any(|tool| programs.contains(&tool)));
+
+    let why = "no service has your code, so the tests have no image; add one to the compose file, and name it with \
+               `docker compose run SERVICE` in --tests";
+    found.map(|(image, _)| *image).ok_or_else(|| why.into())
 }
 
 /// The keys that say where the command runs, and with which files.
 fn guessed_place(
     command: &TestCommand,
     deployment: &Deployment,
-    server: &Outline,
+    server: Option<&Outline>,
     here: &Path,
 ) -> Result<Vec<(&'static str, Value)>, String> {
     let mut keys = Vec::new();
 
-    let mut container = deployment.containers.iter().find(|container| container.service == server.name);
+    let name = server.map(|server| &server.name);
+    let mut container = deployment.containers.iter().find(|container| Some(&container.service) == name);
     if let Some((_, image)) = IMAGES_OF_TOOLS.iter().find(|(tool, _)| command.programs().contains(tool)) {
         keys.push(("image", json!(image)));
         container = None;
     } else if container.is_some() {
-        keys.push(("service", json!(server.name)));
-    } else {
+        keys.push(("service", json!(name)));
+    } else if let Some(server) = server {
         keys.push(("image", json!(server.image)));
+    } else {
+        keys.push(("image", json!(image_of_language(command)?)));
     }
 
     let mut mounts = container.iter().flat_map(|container| &container.mounts);

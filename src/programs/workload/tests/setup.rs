@@ -120,7 +120,10 @@ impl Tests {
     fn refuse_failing(&self, sim: &Sim, results: &Results) -> ! {
         let advice = match results.exit {
             Some(Exit::Code(126 | 127)) => "give `tests` an `image` that has the program, or `copy` it",
-            _ => "check that your services run, the addresses that the tests call, and the files in `tests.copy`",
+            _ => {
+                "check that your services run, the addresses that the tests call, and the files in `tests.copy`; \
+                  tests cannot start containers, as Testcontainers does (docs/how-to/jvm.md)"
+            }
         };
 
         let output = results.excerpt(2 * LINES_OF_OUTPUT) + &last_lines(&kernel(sim), &self.own_hosts(sim));
@@ -166,7 +169,9 @@ impl Tests {
         let runner = sim.machine(TEST_RUNNER).0;
         let own_hosts = self.own_hosts(sim);
         let has_called = |host: &String| world.link_counters(runner, sim.machine(host).0).sent > 0;
-        if !own_hosts.is_empty() && !own_hosts.iter().any(has_called) {
+        let has_only_dependencies =
+            self.stage.scenario.is_application() && self.stage.scenario.own_services().is_empty();
+        if has_only_dependencies || !own_hosts.is_empty() && !own_hosts.iter().any(has_called) {
             self.reporter.warn(ONLY_DEPENDENCIES.into());
         }
     }
