@@ -150,7 +150,7 @@ impl fmt::Display for Kind {
 }
 
 impl Kind {
-    fn say<N: fmt::Display>(&self, f: &mut fmt::Formatter<'_>, name: &impl Fn(HostId) -> N) -> fmt::Result {
+    pub(super) fn say<N: fmt::Display>(&self, f: &mut fmt::Formatter<'_>, name: &impl Fn(HostId) -> N) -> fmt::Result {
         match self {
             Self::Spawn(task, name) => write!(f, "spawn {task} {name}"),
             Self::Poll(task) => write!(f, "poll {task}"),

@@ -39,11 +39,11 @@ impl Awaited {
     /// Whether this event is awaited.
     #[doc(hidden)]
     pub fn matches(&self, event: &Event) -> bool {
-        Self::first(std::slice::from_ref(self), event).is_some()
+        Self::first(std::slice::from_ref(self), event, &[]).is_some()
     }
 
-    /// The first of them that an event is.
-    fn first(all: &[Self], event: &Event) -> Option<usize> {
+    /// The first of them that an event is. `names` are those of the hosts, as a written trace has them.
+    fn first(all: &[Self], event: &Event, names: &[String]) -> Option<usize> {
         if all.is_empty() || matches!(event.kind, Kind::Poll(_) | Kind::Spawn(..) | Kind::End(_)) {
             return None;
         }
@@ -51,11 +51,14 @@ impl Awaited {
         // A line is written only where one of them looks.
         let line = OnceCell::new();
         let is_of_network = matches!(event.kind, Kind::Net { .. });
-        let fits = |one: &Self| {
-            (!is_of_network || one.says.starts_with("net ")) && one.fits(line.get_or_init(|| event.kind.to_string()))
-        };
+        let write = || std::fmt::from_fn(|f| event.kind.say(f, &|host| name_of(host, names))).to_string();
+        let fits = |one: &Self| (!is_of_network || one.says.starts_with("net ")) && one.fits(line.get_or_init(write));
         all.iter().position(|one| one.hosts.as_ref().is_none_or(here) && fits(one))
     }
+}
+
+fn name_of(host: HostId, names: &[String]) -> String {
+    names.get(host.0 as usize).cloned().unwrap_or_else(|| host.to_string())
 }
 
 /// The trace of one run.
@@ -150,7 +153,7 @@ impl Recorder {
             self.write(&event);
         }
         if self.came.is_none() {
-            self.came = Awaited::first(&self.awaited, &event);
+            self.came = Awaited::first(&self.awaited, &event, &self.names);
         }
         if let (Some(listener), Kind::Boot(..) | Kind::Log { .. } | Kind::Harness { .. }) =
             (&mut self.listener, &event.kind)
@@ -174,9 +177,7 @@ impl Recorder {
 
     #[cold]
     fn write(&mut self, event: &Event) {
-        let names = &self.names;
-        let name = |host: HostId| names.get(host.0 as usize).cloned().unwrap_or_else(|| host.to_string());
-        let line = format!("{}\n", event.named(name));
+        let line = format!("{}\n", event.named(|host| name_of(host, &self.names)));
         self.written += line.len() as u64;
         if let Some(Err(error)) = self.out.as_mut().map(|out| out.write_all(line.as_bytes())) {
             // Writing stops, the run goes on; the caller asks at the end.
