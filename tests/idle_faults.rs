@@ -179,6 +179,7 @@ fn step_of(kind: &StepKind, target: &str, peer: &str) -> Value {
         "upgrade_image" => json!({"image": "box"}),
         "flip_bit" | "truncate" => json!({"file": "/absent"}),
         "api_fails" | "attach_fails" => json!({"answers": "error"}),
+        "service_fails" => json!({"answers": "truncated"}),
         "api_lags" => json!({"by": "1s"}),
         _ => json!({}),
     };

@@ -10,6 +10,7 @@ use stormglass_lab::__private::ProcessEnd;
 use stormglass_lab::Sim;
 use stormglass_lab::base::HostId;
 use stormglass_lab::harness::inject::ledger::Layer;
+use stormglass_lab::sim::Reporter;
 use stormglass_lab::world::engine::glass::net::Owner;
 use stormglass_lab::world::engine::{Latency, World};
 
@@ -68,7 +69,7 @@ impl Rises {
 /// What faults have done to the traffic between a host and a peer.
 #[derive(Default)]
 struct Link {
-    /// They have cut, held or reset it, or have changed a lookup of the host.
+    /// They have cut, held or reset it, or have changed a lookup of the host or an answer of the peer.
     cuts: Rises,
     /// They have dropped a segment of it.
     losses: Rises,
@@ -128,7 +129,7 @@ impl Outages {
 
             host.is_server = host.is_server || listens();
             host.ids = Some((id, network));
-            self.read_links(world, name);
+            self.read_links(world, &sim.reporter(), name);
         }
         if is_blocked(&[Layer::Network]) {
             self.note_delays(&*sim.lab().world, name);
@@ -146,18 +147,19 @@ impl Outages {
         }
     }
 
-    fn read_links(&mut self, world: &dyn World, name: &str) {
+    fn read_links(&mut self, world: &dyn World, reporter: &Reporter, name: &str) {
         let now = world.world_now().elapsed();
         let Some(host) = self.hosts.get_mut(name) else { return };
         let Some((_, own)) = host.ids else { return };
         let period = Period { from: std::mem::replace(&mut host.links_read_at, now), until: now };
 
-        for (_, peer) in self.hosts.values().filter_map(|peer| peer.ids) {
+        let failing_services = reporter.failing_services();
+        for (server, peer) in self.hosts.values().filter_map(|peer| peer.ids) {
             let directions = [world.link_counters(own, peer), world.link_counters(peer, own)];
             let cuts: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
 
             let link = self.links.entry((own, peer)).or_default();
-            link.cuts.note(cuts + world.dns_affected(own), period);
+            link.cuts.note(cuts + world.dns_affected(own) + failing_services.affected(server), period);
             link.losses.note(directions.iter().map(|link| link.lost).sum(), period);
             link.usual_round_trip.get_or_insert_with(|| round_trip(world, own, peer));
         }
@@ -178,7 +180,7 @@ impl Outages {
 
         // A fault may have hit a link since its last reading.
         for name in Vec::from_iter(self.hosts.keys().cloned()) {
-            self.read_links(&*kernel.world, &name);
+            self.read_links(&*kernel.world, &kernel.reporter, &name);
         }
 
         let now = kernel.world.world_now().elapsed();

@@ -10,6 +10,7 @@ use stormglass_rt::__private::masked;
 use super::covered::Covered;
 use super::crash_loop::CRASH_LOOP;
 use super::excuse::Ended;
+use super::failing::FailingServices;
 use super::failure::{Evidence, Failure, FailureKind, end_as_void};
 use super::gaps::{Gap, Gaps};
 use super::machine::Machine;
@@ -59,6 +60,7 @@ struct Findings {
     /// Whether a kernel runs programs, whose calls a fault can slow down.
     has_processors: bool,
     slownesses: Vec<Slowness>,
+    failing_services: FailingServices,
     /// Why the test shows nothing.
     void: Option<(FailureKind, String)>,
     warnings: BTreeSet<String>,
@@ -147,6 +149,12 @@ impl Reporter {
             added += slowness.per_call;
         }
         added
+    }
+
+    /// The faults that change what servers answer.
+    #[doc(hidden)]
+    pub fn failing_services(&self) -> FailingServices {
+        self.0.borrow().failing_services.clone()
     }
 
     /// Has the end of a process under test judged.

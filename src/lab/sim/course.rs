@@ -219,6 +219,9 @@ impl Sim {
                 self.restart_at_new_address(&act.target).lasts(act.lasting.unwrap_or_default().0);
             }
             (Detail::SilentKill {}, _) => self.kill_silently(&act.target).lasts(act.lasting.unwrap_or_default().0),
+            (Detail::ServiceFails { answers, odds }, _) => {
+                self.fail_service(&act.target, *answers, *odds).lasts(act.lasting.unwrap_or_default().0);
+            }
             (Detail::ClockStep { seconds }, _) => self.step_clock(&act.target, *seconds),
             (Detail::SlowCpu { per_call }, _) => {
                 self.slow_cpu(&act.target, per_call.0).lasts(act.lasting.unwrap_or_default().0);

@@ -1,12 +1,13 @@
 //! The servers that the user only depends on, such as a stock database. They get the faults that a well-run one shows to its
 //! clients: restarts, lost and silent connections, slowness, and a new address. Their disks and their clocks work.
 
-use super::step::{Act, Detail};
+use super::step::{Act, Detail, ServiceAnswer};
 use super::storm::Storms;
 use crate::base::Stream;
 use crate::harness::inject::kinds::kill::Kill;
 use crate::harness::inject::kinds::terminate::Terminate;
 use crate::harness::step_kinds::{Class, OnDisk, OnLink, OnProcess, Properties};
+use crate::harness::value::{Odds, Span};
 
 /// In one storm of so many, the user's own servers are stopped as often as their dependencies.
 const STORMS_PER_RESTARTING_ONE: u64 = 4;
@@ -51,6 +52,15 @@ impl Storms {
         self.dependencies.as_ref().is_some_and(|is_dependency| is_dependency(server))
     }
 
+    /// In an application it hits only dependencies, since the tests rightly take a part of an answer for a wrong one.
+    pub(super) fn draw_failing_service(&self, servers: &[String], rng: &mut Stream, lasting: Span) -> Option<Act> {
+        let may_fail = |server: &&String| self.dependencies.is_none() || self.is_dependency(server);
+        let target = (*rng.pick(&Vec::from_iter(servers.iter().filter(may_fail)))?).clone();
+
+        let odds = Odds { num: 1, den: 2 + rng.below(8) };
+        Some(Act::new(Detail::ServiceFails { answers: ServiceAnswer::Truncated, odds }, target, Some(lasting)))
+    }
+
     /// Replaces a drawn fault that no well-run dependency has. A kind that the user has named stays as it is.
     ///
     /// Returns false if the user has ruled its replacement out, so that the fault must be dropped.
@@ -84,6 +94,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn most_storms_stop_an_own_server_only_as_their_first_fault() {
+        let storms = Storms { dependencies: Some(Rc::new(|server| server == "db")), ..Storms::default() };
+        let servers = ["db".to_owned(), "web".to_owned()];
+
+        let mut redirecting_storms = 0;
+        for seed in 0..200 {
+            let mut restarts = Restarts::new(&storms, &servers, crate::base::Seed(seed).stream("test", 0));
+            let mut target_of = |step| {
+                let mut act = Act::try_from(step).unwrap();
+                restarts.redirect(&storms, &mut act);
+                act.target
+            };
+
+            let kill = json!({"kill": {"target": "web", "restart_after": "1s"}});
+            assert_eq!(target_of(kill.clone()), "web");
+            assert_eq!(target_of(json!({"freeze": {"target": "web", "for": "1s"}})), "web");
+            redirecting_storms += usize::from(target_of(kill) == "db");
+        }
+        assert!((125..175).contains(&redirecting_storms), "{redirecting_storms}");
+    }
 
     #[test]
     fn a_dependency_keeps_its_disk_and_its_clock_unless_the_user_names_that_fault() {

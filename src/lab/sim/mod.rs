@@ -14,6 +14,7 @@ mod draw;
 pub(crate) mod effects;
 pub(crate) mod enumerated;
 pub(crate) mod excuse;
+mod failing;
 pub(crate) mod failure;
 mod faults;
 pub(crate) mod gaps;

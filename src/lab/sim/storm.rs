@@ -154,6 +154,7 @@ impl Sim {
                     "out_of_memory" => Detail::OutOfMemory {},
                     "new_address" => Detail::NewAddress {},
                     "silent_kill" => Detail::SilentKill {},
+                    "service_fails" => return storms.draw_failing_service(&exposed, rng, lasting),
                     "restore_volumes" => Detail::RestoreVolumes { name: None },
                     _ => return draw(kind, rng, lasting),
                 };

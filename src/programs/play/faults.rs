@@ -14,7 +14,10 @@ use crate::scenario::Storm;
 use crate::worker::Order;
 use crate::workload::templates;
 
-const NEW_ADDRESS: &str = "new_address";
+/// Whether the storms of an application draw this kind unasked. They have their crashes from the usual kinds.
+const fn is_drawn_for_application(kind: &StepKind) -> bool {
+    kind.is_on_request() && matches!(kind.needs, Needs::Servers) && !kind.is_crash()
+}
 
 impl Play<'_> {
     pub(super) fn aimed_steps(&self, order: &Order) -> Vec<Planned> {
@@ -66,10 +69,10 @@ impl Play<'_> {
         kinds.retain(|kind| kind.is_drawn_by_scenario());
         kinds.extend(storm.with.iter().filter_map(|name| StepKind::named(name)));
 
-        // Docker can give a container another address at each start. A pod gets one whenever it is replaced.
-        let may_move = self.scenario.is_application() && !self.scenario.is_on_kubernetes() && storm.only.is_none();
-        let new_address = StepKind::named(NEW_ADDRESS).filter(|_| may_move);
-        kinds.extend(new_address.filter(|_| !storm.with.iter().chain(&storm.without).any(|name| name == NEW_ADDRESS)));
+        if self.scenario.is_application() && !self.scenario.is_on_kubernetes() && storm.only.is_none() {
+            let is_unnamed = |kind: &StepKind| storm.with.iter().chain(&storm.without).all(|name| name != kind.name);
+            kinds.extend(StepKind::all().iter().filter(|kind| is_drawn_for_application(kind) && is_unnamed(kind)));
+        }
 
         let roles = self
             .scenario

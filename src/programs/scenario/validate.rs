@@ -13,6 +13,9 @@ use stormglass_lab::harness::value::Span;
 use super::steps::{Numbered, waited};
 use super::{Program, Scenario, Sources};
 
+/// The name of the snapshot that each server has before its first start.
+pub(crate) const EMPTY_SNAPSHOT: &str = "empty";
+
 const MOST_HOSTS: usize = 100;
 const MOST_DISKS: usize = 32;
 const MOST_FAULTS: u64 = 100_000;
@@ -316,6 +319,7 @@ impl Scenario {
 
             match &act.detail {
                 Detail::SnapshotVolumes { name } => _ = taken.insert((target, name)),
+                Detail::RestoreVolumes { name: Some(name) } if name == EMPTY_SNAPSHOT && !self.is_on_kubernetes() => {}
                 Detail::RestoreVolumes { name: Some(name) } if !taken.contains(&(target, name)) => {
                     let advice = "add `snapshot_volumes` with the same target and name";
                     return Err(format!(

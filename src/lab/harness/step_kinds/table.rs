@@ -259,6 +259,15 @@ pub(super) static TABLE: &[StepKind] = &[
         },
     },
     StepKind {
+        name: "service_fails", needs: Needs::Servers, targets: Targets::Host, lasts: FOR, drawn: Drawn::OnRequest,
+        effect: "the server must answer another host; a status needs HTTP/1 without TLS", fault: None,
+        properties: Properties {
+            forms: &[], class: Class::Fault, weight: Weight::Share { alone: 2, with_peers: 4 },
+            process: OnProcess::Nothing, disk: OnDisk::Nothing, link: OnLink::FailsConnections,
+            deposes_leader: false, in_cache: InCache::Refused("use `store_fails`"),
+        },
+    },
+    StepKind {
         name: "kubectl", needs: Needs::Cluster, targets: Targets::Nothing, lasts: None, drawn: Drawn::Never,
         effect: "the command must start", fault: None,
         properties: Properties {

@@ -53,6 +53,14 @@ pub enum Detail {
     NewAddress {},
     /// Kill a server without closing its connections, and start it after `for`. Its disks lose nothing.
     SilentKill {},
+    /// Make a server's answers to other hosts fail, as a proxy in front of it can.
+    ServiceFails {
+        /// What its clients get.
+        answers: ServiceAnswer,
+        /// The probability that a request, or a write of the server, is affected. Default: 1.
+        #[serde(default = "always")]
+        odds: Odds,
+    },
     /// Take a crash-consistent snapshot of the target's volumes.
     SnapshotVolumes {
         /// A later snapshot with the same name replaces it.
@@ -60,7 +68,7 @@ pub enum Detail {
     },
     /// Roll the target's volumes back: to the snapshot `name`, or after `for` to a snapshot that is taken now.
     RestoreVolumes {
-        /// The name of an earlier snapshot.
+        /// The name of an earlier snapshot. Outside of Kubernetes, `empty` names the volumes before their first use.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         name: Option<String>,
     },
@@ -207,6 +215,29 @@ impl TaintEffect {
     }
 }
 
+/// What the clients of a failing service get.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ServiceAnswer {
+    /// The status 429, for a request of HTTP/1 without TLS. The server never sees that request.
+    Throttled,
+    /// The same with the status 503.
+    Unavailable,
+    /// The connection ends at a random byte of the answer, in any protocol.
+    Truncated,
+}
+
+impl ServiceAnswer {
+    pub(crate) const fn status(self) -> Option<&'static str> {
+        match self {
+            Self::Throttled => Some("429 Too Many Requests"),
+            Self::Unavailable => Some("503 Service Unavailable"),
+            Self::Truncated => None,
+        }
+    }
+}
+
 /// What becomes of a request to the API server.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -264,7 +295,9 @@ impl Detail {
             Self::Run { command, .. } | Self::Kubectl { command, .. } if is_empty(command) => {
                 Some("`command` is empty")
             }
-            Self::ApiFails { odds, .. } | Self::AttachFails { odds, .. } if odds.num == 0 => {
+            Self::ApiFails { odds, .. } | Self::AttachFails { odds, .. } | Self::ServiceFails { odds, .. }
+                if odds.num == 0 =>
+            {
                 Some("with `odds` of 0 it does nothing")
             }
             _ => None,

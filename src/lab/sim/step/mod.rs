@@ -11,7 +11,7 @@ pub(crate) mod written;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use self::detail::{ApiAnswer, AttachAnswer, Damage, Detail, DiskCall, TaintEffect, Words};
+pub use self::detail::{ApiAnswer, AttachAnswer, Damage, Detail, DiskCall, ServiceAnswer, TaintEffect, Words};
 use crate::base::Stream;
 use crate::harness::inject::Placed;
 use crate::harness::inject::kinds::{Entry, Kind};

@@ -183,6 +183,7 @@ mod tests {
             "snapshot_volumes" => json!({"name": "before"}),
             "clock_step" => json!({"seconds": -5}),
             "slow_cpu" => json!({"per_call": "1ms"}),
+            "service_fails" => json!({"answers": "truncated", "odds": "1/2"}),
             "api_lags" => json!({"by": "5s"}),
             "upgrade_image" => json!({"image": "next"}),
             "run" | "admin" | "kubectl" => json!({"command": "get pods"}),

@@ -1,5 +1,7 @@
 //! TCP sockets, on the engine's connections.
 
+mod failing;
+
 use std::cell::{Cell, OnceCell, RefCell};
 use std::mem::offset_of;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -95,6 +97,8 @@ pub struct Tcp {
     /// Whether `SO_LINGER` turns its close into a reset.
     aborts: Cell<bool>,
     read_shut: Cell<bool>,
+    /// Whether `service_fails` has ended it for the client.
+    is_cut_off: Cell<bool>,
     tuned: Cell<bool>,
     /// A `connect` has begun, and no later one has told how it ended.
     connecting: Cell<bool>,
@@ -128,6 +132,7 @@ impl Tcp {
             has_closed_first: Cell::new(false),
             aborts: Cell::new(false),
             read_shut,
+            is_cut_off: Cell::new(false),
             tuned,
             connecting: Cell::new(false),
             waker: queue.waker(),
@@ -369,6 +374,10 @@ impl Protocol for Tcp {
         let key = self.stream(libc::EPIPE)?;
         require(!self.readiness(key).connecting, libc::EAGAIN)?;
         require(self.gateway.get().is_none_or(|gateway| gateway.lets_send(key, bytes)), libc::ECONNRESET)?;
+        require(!self.is_cut_off.get(), libc::ECONNRESET)?;
+        if self.truncates(key, bytes) {
+            return Ok(bytes.len());
+        }
 
         self.note_if_intact();
         self.note(Contact::note_request);
@@ -386,6 +395,9 @@ impl Protocol for Tcp {
         }
 
         let key = self.stream(libc::ENOTCONN)?;
+        if self.is_cut_off.get() {
+            return self.discard(key);
+        }
         if peek && self.available() > 0 {
             return self.kernel.net(|net, _| Ok(Received::bytes(net.peek(key, into))));
         }
@@ -400,6 +412,7 @@ impl Protocol for Tcp {
                 return Err(error);
             }
             Ok(()) if len == 0 => self.note(Contact::note_failure),
+            Ok(()) if self.refuses(key, &into[..len]) => return self.discard(key),
             Ok(()) => {
                 let is_let_in = self.gateway.get().is_none_or(|gateway| gateway.lets_receive(key, &mut into[..len]));
                 require(is_let_in, libc::ECONNRESET)?;
