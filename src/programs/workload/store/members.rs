@@ -247,7 +247,10 @@ impl StoreWorkload {
             }
             _ => {}
         }
-        self.note_leadership(name, matches!(role, Role::Primary | Role::Peer { is_leader: true }));
+
+        // An answer may still be on its way when its server is killed.
+        let has_ended = member.port.is_some() && member.listener.is_none();
+        self.note_leadership(name, !has_ended && matches!(role, Role::Primary | Role::Peer { is_leader: true }));
     }
 
     fn note_leadership(&self, member: &str, is_leader: bool) {
