@@ -10,22 +10,26 @@ use stormglass_lab::__private::driver::UsualFailure;
 use stormglass_lab::harness::value::Span;
 
 use crate::Scenario;
-use crate::scenario::{RunKeys, TEST_RUNNER, read_steps};
+use crate::scenario::{EMPTY_SNAPSHOT, RunKeys, System, TEST_RUNNER, read_steps};
 
 /// The failures of an assessment, each with what happens. The cheap ones come first.
-pub const ASSESSED: [(&str, &str); 9] = [
+pub const ASSESSED: [(&str, &str); 13] = [
     ("restart", "it stops in order, and starts again after 2 s"),
     ("reset", "its connections are reset"),
     ("refused", "its connections are reset, and it refuses new ones for 20 s"),
     ("silence", "nothing reaches it or comes from it for 20 s"),
+    (CUT_ANSWERS, "for 20 s, some of its answers break off at a random byte"),
+    (HTTP_429, "it answers plain HTTP with 429 for 20 s"),
+    (HTTP_503, "it answers plain HTTP with 503 for 20 s"),
     ("move", "its host vanishes without a word, and its name leads to a new one"),
     (PRIMARY_CRASH, "the primary is killed; it stays down if a replica takes over within 90 s"),
     (OLDER_VOLUME, "it starts again on a snapshot of its volumes that is 10 s old"),
-    ("minutes-down", "it is down for 5 minutes"),
-    (HOUR_DOWN, "it is down for an hour"),
+    (EMPTY_VOLUME, "it starts again on empty volumes"),
+    ("minutes-down", "it is killed, and is down for 5 minutes"),
+    (HOUR_DOWN, "it is killed, and is down for an hour"),
 ];
 /// Those of a hunt, in their order. A restart of the JVM costs more than most failures, so the failovers come first.
-const HUNTED: [&str; 15] = [
+const HUNTED: [&str; 18] = [
     UNSEEN_FAILOVER,
     PRIMARY_CRASH,
     "restart",
@@ -33,7 +37,10 @@ const HUNTED: [&str; 15] = [
     "minutes-down",
     "pause",
     "lost-at-message-1",
+    CUT_ANSWERS,
     "lost-at-message-2",
+    HTTP_503,
+    HTTP_429,
     "lost-at-message-3",
     "reset",
     "refused",
@@ -45,6 +52,10 @@ const HUNTED: [&str; 15] = [
 const PRIMARY_CRASH: &str = "primary-crash";
 const UNSEEN_FAILOVER: &str = "unseen-failover";
 const OLDER_VOLUME: &str = "older-volume";
+const EMPTY_VOLUME: &str = "empty-volume";
+const CUT_ANSWERS: &str = "cut-answers";
+const HTTP_429: &str = "http-429";
+const HTTP_503: &str = "http-503";
 pub const HOUR_DOWN: &str = "hour-down";
 
 /// A first pass of the tests opens the application's connections in this time.
@@ -124,6 +135,13 @@ impl Scenario {
         containers.map(|container| container.host.clone()).collect()
     }
 
+    /// Whether it is a known database whose clients use no HTTP.
+    fn has_other_protocol(&self, host: &String) -> bool {
+        let mut databases = self.deployment.databases.iter();
+        databases
+            .any(|(system, hosts)| hosts.contains(host) && ![System::Etcd, System::S3, System::Http].contains(system))
+    }
+
     /// The roles come first.
     fn usual_targets(&self) -> Vec<Dependency<'_>> {
         let mut all = Vec::new();
@@ -163,6 +181,9 @@ impl Scenario {
         let kill = |time: &str| each("kill", "target", targets, &json!({"restart_after": time}));
         let silence = |time: &str| each("partition", "from", targets, &json!({"for": time}));
         let reset = || each("reset_connections", "from", targets, &json!({"to": callers}));
+        let failing = |answers: &str, odds: &str, time: &str| {
+            each("service_fails", "target", targets, &json!({"answers": answers, "odds": odds, "for": time}))
+        };
 
         let steps = match name {
             "restart" => vec![on_hosts("terminate", "2s")],
@@ -172,6 +193,13 @@ impl Scenario {
                 vec![each("connect_fails", "to", targets, &refusal), reset()]
             }
             "silence" => vec![silence("20s")],
+            // The second fault lets some logins through, so that it reaches later answers too.
+            CUT_ANSWERS => vec![failing("truncated", "1", "2s"), wait("5s"), failing("truncated", "1/3", "15s")],
+            HTTP_429 | HTTP_503 if dependency.hosts.iter().all(|host| self.has_other_protocol(host)) => {
+                return Err("it speaks no HTTP".into());
+            }
+            HTTP_429 => vec![failing("throttled", "1", "20s")],
+            HTTP_503 => vec![failing("unavailable", "1", "20s")],
             "pause" => vec![on_hosts("freeze", "5s")],
             "move" if dependency.hosts.iter().any(|host| self.deployment.has_fixed_address(host)) => {
                 return Err("it has a fixed or shared address".into());
@@ -179,9 +207,11 @@ impl Scenario {
             // The partition swallows the ends of the connections.
             "move" => vec![silence("15s"), wait("1s"), on_hosts("new_address", "2s")],
             OLDER_VOLUME => vec![on_hosts("restore_volumes", "10s"), wait("15s")],
-            "minutes-down" => vec![on_hosts("terminate", "5m")],
+            EMPTY_VOLUME => vec![each("restore_volumes", "target", targets, &json!({"name": EMPTY_SNAPSHOT}))],
+            // After SIGTERM, PostgreSQL would serve the open connections of a pool for all that time.
+            "minutes-down" => vec![kill("5m")],
             HOUR_DOWN if !self.workloads.is_empty() => return Err("an hour of `workloads` takes too long".into()),
-            HOUR_DOWN => vec![on_hosts("terminate", "1h")],
+            HOUR_DOWN => vec![kill("1h")],
             PRIMARY_CRASH | UNSEEN_FAILOVER if !dependency.is_role => return Err("it has no replica".into()),
             PRIMARY_CRASH => vec![kill("90s")],
             // The application hears nothing of the failover, and the old primary is back before the application is.
@@ -194,8 +224,11 @@ impl Scenario {
             _ => {
                 let nth = name.strip_prefix("lost-at-message-").and_then(|nth| nth.parse::<u32>().ok());
                 let nth = nth.ok_or("there is no such failure")?;
-                let moment =
-                    json!({"says": "net data", "on": dependency.hosts, "nth": nth, "within": Span(MOMENT_WITHIN)});
+                let [host] = &dependency.hosts[..] else { return Err("it has several hosts".into()) };
+
+                // The line ends with the number of the connection. A health check must not count.
+                let says = format!("net data {host} c");
+                let moment = json!({"says": says, "on": callers, "nth": nth, "within": Span(MOMENT_WITHIN)});
 
                 let vanishing = [on_hosts("freeze", "2s"), wait("1s"), on_hosts("silent_kill", "2s")].concat();
                 vec![reset(), vec![json!({"moment": moment})], vanishing]

@@ -22,6 +22,7 @@ pub enum Effect {
     Recovered {
         outage_ms: u64,
         is_after_failover: bool,
+        has_failed_test: bool,
     },
     Failed {
         verdict: Verdict,
@@ -40,9 +41,11 @@ impl Effect {
                 Self::NotRun { why: "it had no effect, as when no connection is open".into() }
             }
             // A restore is meant to lose data.
-            Some(outage) if outcome.verdict == Verdict::Pass || outcome.has_only_accepted_loss() => {
-                Self::Recovered { outage_ms: outage.time.as_millis() as u64, is_after_failover: outage.is_of_failover }
-            }
+            Some(outage) if outcome.verdict == Verdict::Pass || outcome.has_only_accepted_loss() => Self::Recovered {
+                outage_ms: outage.time.as_millis() as u64,
+                is_after_failover: outage.is_of_failover,
+                has_failed_test: outage.is_noticed,
+            },
             _ => Self::Failed {
                 verdict: outcome.verdict.max(Verdict::Vacuous),
                 message: outcome.message.clone(),
@@ -64,7 +67,10 @@ impl Effect {
     fn in_brief(&self) -> String {
         match self {
             Self::NotRun { .. } => "-".into(),
-            Self::Recovered { outage_ms, is_after_failover: false } => seconds(*outage_ms),
+            Self::Recovered { outage_ms, has_failed_test: false, .. } => {
+                format!("{}, no test failed", seconds(*outage_ms))
+            }
+            Self::Recovered { outage_ms, is_after_failover: false, .. } => seconds(*outage_ms),
             Self::Recovered { outage_ms, .. } => format!("{} after the crash", seconds(*outage_ms)),
             Self::Failed { of_dependency: true, .. } => "a dependency fails".into(),
             Self::Failed { verdict: Verdict::LivenessViolation, cured_by, .. } => match cured_by {

@@ -31,7 +31,7 @@ use crate::log::Log;
 use crate::operator_log::OperatorLog;
 use crate::outages::Outages;
 use crate::runner::{Duty, Runner, SLICE, Task};
-use crate::scenario::Scenario;
+use crate::scenario::{EMPTY_SNAPSHOT, Scenario};
 use crate::stage::{FreshDisks, Stage, kernel};
 use crate::worker::{Boot, Order};
 use crate::workload::templates::{self, Command, Schedule};
@@ -173,6 +173,9 @@ impl<'s> Play<'s> {
                 services.let_complete(|_| true);
             }
             self.fresh_disks.replace(Some(self.stage.fresh_disks(sim)));
+            for host in self.scenario.server_hosts().iter().filter(|_| self.stage.cluster().is_none()) {
+                sim.keep_snapshot(host, EMPTY_SNAPSHOT);
+            }
 
             // A storm needs to know the other ends of the servers' links.
             for host in self
@@ -514,7 +517,13 @@ impl<'s> Play<'s> {
 
             match unready.first() {
                 None if sim.now() - ready_since < STEADY || sim.now() < earliest => {}
-                None => return sim.reporter().count("damaged servers excused from being ready", excused.len() as u64),
+                None => {
+                    let deposed = excused.iter().filter(|(host, _)| self.stage.is_deposed(host)).count();
+                    sim.reporter().count("deposed servers kept down", deposed as u64);
+                    return sim
+                        .reporter()
+                        .count("damaged servers excused from being ready", (excused.len() - deposed) as u64);
+                }
                 Some(_) if !self.has_run_out(&mut wait, &trouble) => ready_since = sim.now(),
                 Some((first, _)) => {
                     let reasons: String = unready.iter().map(|(name, why)| format!("\n  `{name}`: {why}")).collect();

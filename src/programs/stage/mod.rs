@@ -184,7 +184,7 @@ impl Stage {
                 .iter()
                 .any(|own| own.host == host && self.scenario.may_crash.contains(&own.service)),
         };
-        may_crash && self.damaged.borrow().contains(host) || self.deposed.borrow().contains(host)
+        may_crash && self.damaged.borrow().contains(host) || self.is_deposed(host)
     }
 
     /// The hosts under test now.

@@ -268,6 +268,10 @@ impl Stage {
         sim.after(TICK, move |sim| self.keep_deposed_down(sim, roles));
     }
 
+    pub fn is_deposed(&self, host: &str) -> bool {
+        self.deposed.borrow().contains(host)
+    }
+
     pub fn has_deposed_server(&self) -> bool {
         !self.deposed.borrow().is_empty()
     }

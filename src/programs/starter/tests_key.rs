@@ -107,7 +107,7 @@ pub fn lines(
     if let Some(tool) = build_tool(command) {
         deployment.warnings.insert(format!(
             "`{tool}` compiles the tests in each boot, without the internet; so their image needs the tool and all libraries; \
-             for the JVM, see docs/how-to/jvm.md"
+             for the JVM, see docs/how-to/dependencies.md"
         ));
     }
 

@@ -122,7 +122,7 @@ impl Tests {
             Some(Exit::Code(126 | 127)) => "give `tests` an `image` that has the program, or `copy` it",
             _ => {
                 "check that your services run, the addresses that the tests call, and the files in `tests.copy`; \
-                  tests cannot start containers, as Testcontainers does (docs/how-to/jvm.md)"
+                  tests cannot start containers, as Testcontainers does (docs/how-to/dependencies.md)"
             }
         };
 

@@ -17,6 +17,8 @@ pub struct OutageOfTests {
     pub time: Duration,
     /// Whether it counts from the crash of a primary that has stayed down. Otherwise it counts from the end of the faults.
     pub is_of_failover: bool,
+    /// Whether any pass has failed under the faults or after them.
+    pub is_noticed: bool,
 }
 
 impl Tests {
@@ -53,6 +55,7 @@ impl Tests {
         let passes = self.passes.get()?.all.borrow();
         let good = passes.iter().rev().take_while(|pass| pass.failures.is_empty());
         let first_good = good.map(|pass| pass.results.began).filter(|began| *began >= from.elapsed()).last()?;
-        Some(OutageOfTests { time: first_good - from.elapsed(), is_of_failover })
+        let is_noticed = passes.iter().any(|pass| !pass.failures.is_empty());
+        Some(OutageOfTests { time: first_good - from.elapsed(), is_of_failover, is_noticed })
     }
 }
