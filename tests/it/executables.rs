@@ -50,6 +50,7 @@ mod shell;
 mod starter;
 mod steps;
 mod storms;
+mod usual_failures;
 
 const LOG: &str = include_str!("executables/log.yaml");
 

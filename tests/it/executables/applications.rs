@@ -2,7 +2,7 @@
 
 use super::{Place, assert_has};
 
-const IMAGES: &str = "
+pub const IMAGES: &str = "
 images:
   redis: {packages: [redis-server], paths: [/bin/sh, /usr/bin/od]}
   shop: {packages: {python3: [/usr/bin/python3, /usr/lib/python3.*]}, paths: [/bin/sh]}
@@ -12,7 +12,7 @@ const NOTES: &str =
     "workloads: [{hosts: web, within: 20s, http: {write: {path: /$(KEY), body: $(VALUE)}, read: {path: /$(KEY)}}}]";
 
 /// Has the compose file of the service with these bugs, and no scenario.
-fn checkout(bugs: &str) -> Place {
+pub fn checkout(bugs: &str) -> Place {
     let compose = format!(
         "services:
   web:

@@ -55,6 +55,19 @@ test "$(cut -c 9 /tmp/out | tr -d '\n')" = 11112222111111112222
 test "$(sort -u /tmp/out | wc -l)" = 20
 "#;
 
+/// Its resolver reads the clock while the loader runs.
+const RESOLVER: &str = r#"
+#include <stdio.h>
+#include <x86intrin.h>
+
+static unsigned long long resolved_at;
+static int nothing(void) { return 0; }
+static int (*resolve(void))(void) { resolved_at = __rdtsc(); return nothing; }
+int chosen(void) __attribute__((ifunc("resolve")));
+
+int main(void) { printf("%llu\n", resolved_at); return chosen(); }
+"#;
+
 const SCENARIO: &str = "
 name: s
 image:
@@ -86,4 +99,16 @@ fn a_copy_of_a_start_has_its_own_thread_its_own_random_bytes_and_the_present_lib
     assert_has(&place.read("trace"), &["a copy of an earlier start"]);
 
     place.exits(0, "check s.yaml --seeds 0..2");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn each_start_has_the_time_that_its_own_resolver_has_read() {
+    let script = "for _ in 1 2 3 4 5; do /program; sleep 1; done >/tmp/out; test $(sort -u /tmp/out | wc -l) = 5";
+    let scenario = SCENARIO.replace("/old/librelease.so: librelease.so, /release-2.so: release-2.so, ", "");
+    let place = Place::new(&scenario).with("program.c", RESOLVER).with("check.sh", script);
+
+    let mut compiler = Command::new("cc");
+    compiler.args(["-o", "program", "program.c"]).current_dir(&place.0);
+    Place::ends(0, compiler);
+    place.exits(0, "run s.yaml");
 }

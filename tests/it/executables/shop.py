@@ -29,12 +29,19 @@ def ask(connection: socket.socket, command: str) -> str:
     return lines[-1]
 
 
+def primary_of_sentinel() -> str:
+    with socket.create_connection(("sentinel", 26379), TIMEOUT_SECONDS) as connection:
+        connection.sendall(b"SENTINEL get-master-addr-by-name shop\r\n")
+        return connection.recv(65536).decode().split()[2]
+
+
 def call_once(command: str) -> str:
     is_first_of_pool = next(calls) % 2 == 0
     if "never-reconnects" in BUGS or ("keeps-half-of-pool" in BUGS and is_first_of_pool):
         return ask(first_connection, command)
 
-    with socket.create_connection((database, 6379), TIMEOUT_SECONDS) as connection:
+    host = primary_of_sentinel() if "follows-sentinel" in BUGS else database
+    with socket.create_connection((host, 6379), TIMEOUT_SECONDS) as connection:
         return ask(connection, command)
 
 
@@ -58,6 +65,8 @@ def count_visit() -> str:
     """With a slow circuit breaker, one error stops the calls for 25 s."""
     if outages and time.monotonic() < outages[-1] + 25 and "breaks-circuit" in BUGS:
         raise ConnectionError("the circuit is open")
+    if outages and outages[-1] > outages[0] + 120 and "loses-patience" in BUGS:
+        raise ConnectionError("the retries are used up")
     try:
         return call_or("INCR visits", "none") if "guesses" in BUGS else call("INCR visits")
     except OSError:
@@ -84,6 +93,18 @@ def give_up_with_database() -> None:
     if "divides" in BUGS:
         print(1 // len(outages))
     raise PoolIsClosed("all members are away")
+
+
+def poll_until_error() -> None:
+    """The main thread ends when a connection does."""
+    try:
+        while True:
+            ask(first_connection, "PING")
+            time.sleep(0.5)
+    except OSError:
+        if "divides" in BUGS:
+            print(1 // len(leaked))
+        raise
 
 
 def exit_beside_idle_connection() -> None:
@@ -156,4 +177,7 @@ server = HTTPServer(("0.0.0.0", 80), Shop)
 if "gives-up" in BUGS:
     threading.Thread(target=server.serve_forever, daemon=True).start()
     give_up_with_database()
+if "exits-on-error" in BUGS:
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    poll_until_error()
 server.serve_forever()
