@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn most_storms_stop_an_own_server_only_as_their_first_fault() {
-        let storms = Storms { dependencies: Some(Rc::new(|server| server == "db")), ..Storms::default() };
+        let mut storms = Storms::default();
+        storms.dependencies = Some(Rc::new(|server| server == "db"));
         let servers = ["db".to_owned(), "web".to_owned()];
 
         let mut redirecting_storms = 0;

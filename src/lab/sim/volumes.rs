@@ -91,23 +91,20 @@ impl Sim {
         self.fault(act.kind.name, &[&act.target], move |_| effects).end();
     }
 
-    /// The volumes of a host are its disks beside the root. If it has none, they are its root.
-    fn volumes_of_host(&self, name: &str) -> Vec<DiskId> {
-        self.with(name, |host| if host.volumes.is_empty() { host.disks() } else { host.volumes.clone() })
-    }
-
-    /// Takes a snapshot of a host's volumes for a later restore by this name. It changes nothing else in the run.
+    /// Takes a snapshot of all disks of a host, for a later restore by this name. It changes nothing else in the run.
     #[doc(hidden)]
     pub fn keep_snapshot(&self, host: &str, name: &str) {
-        let disks = self.volumes_of_host(host).into_iter();
+        let disks = self.disks_of(host).into_iter();
         let images = disks.filter_map(|disk| Some((disk, self.unnoticed_snapshot(disk)?)));
 
         let snapshot = Snapshot { at: self.lab.now(), images: Rc::new(images.collect()), outage: None };
         self.snapshots.borrow_mut().insert((host.into(), name.into()), snapshot);
     }
 
+    /// The volumes of a host are its disks beside the root. If it has none, they are its root.
     pub(super) fn snapshot_or_restore_host(&self, act: &Act) {
-        let disks = self.volumes_of_host(&act.target);
+        let disks =
+            self.with(&act.target, |host| if host.volumes.is_empty() { host.disks() } else { host.volumes.clone() });
         self.carry_out_on_volumes(act, Volumes { disks, stop_users: Rc::new(Self::restart_hosts_with) });
     }
 
