@@ -162,6 +162,9 @@ impl Args {
         let is_scenario = |path: &String| is_file(path) && Scenario::is_at(Path::new(path));
         let first = paths.iter().find(|path| is_scenario(path))?;
 
+        if let Some(missing) = paths.iter().find(|path| !is_file(path)) {
+            return Some(Err(format!("there is no scenario {missing}")));
+        }
         if self.manifests.len() > 1 || self.against.len() > 1 || !paths.iter().all(is_scenario) {
             return Some(Err(format!("{first} is a scenario; name only one, and at most one other with --against")));
         }

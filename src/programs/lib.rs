@@ -56,5 +56,5 @@ pub use self::outcome::{Outcome, Verbosity};
 pub use self::pool::Outputs;
 pub use self::scenario::{Scenario, parse_time, schema};
 pub use self::system::Executables;
-pub use self::usual::ASSESSED;
+pub use self::usual::{ASSESSED, prolonged};
 pub use self::worker::serve_if_asked;

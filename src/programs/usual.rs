@@ -18,7 +18,7 @@ pub const ASSESSED: [(&str, &str); 13] = [
     ("reset", "its connections are reset"),
     ("refused", "its connections are reset, and it refuses new ones for 20 s"),
     ("silence", "nothing reaches it or comes from it for 20 s"),
-    (CUT_ANSWERS, "for 20 s, some of its answers break off at a random byte"),
+    (CUT_ANSWERS, "some of its answers break off at a random byte"),
     (HTTP_429, "it answers plain HTTP with 429 for 20 s"),
     (HTTP_503, "it answers plain HTTP with 503 for 20 s"),
     ("move", "its host vanishes without a word, and its name leads to a new one"),
@@ -58,6 +58,10 @@ const HTTP_429: &str = "http-429";
 const HTTP_503: &str = "http-503";
 pub const HOUR_DOWN: &str = "hour-down";
 
+/// With this suffix, these failures last five minutes. In 20 s, a long suite may make no call to the dependency.
+const PROLONGED: &str = "-prolonged";
+const BRIEF: [&str; 5] = ["refused", "silence", CUT_ANSWERS, HTTP_429, HTTP_503];
+
 /// A first pass of the tests opens the application's connections in this time.
 const WARM_UP: &str = "3s";
 /// A Sentinel learns of the replicas within ten seconds, and cannot fail over before.
@@ -81,6 +85,12 @@ struct Dependency<'s> {
     targets: Vec<String>,
     /// The hosts that such a step can hit.
     hosts: Vec<String>,
+}
+
+/// The longer form of a failure, if it has one.
+pub fn prolonged(failure: &UsualFailure) -> Option<UsualFailure> {
+    let name = format!("{}{PROLONGED}", failure.name);
+    BRIEF.contains(&failure.name.as_str()).then(|| UsualFailure { name, of: failure.of.clone() })
 }
 
 /// One step for each target.
@@ -169,6 +179,7 @@ impl Scenario {
     }
 
     fn written_steps(&self, name: &str, dependency: &Dependency<'_>) -> Result<Vec<Value>, String> {
+        let (name, time) = name.strip_suffix(PROLONGED).map_or((name, "20s"), |name| (name, "5m"));
         let own_services = self.own_services();
         let mut callers = self.hosts_of(|service| own_services.contains(&service));
         if callers.is_empty() {
@@ -189,17 +200,17 @@ impl Scenario {
             "restart" => vec![on_hosts("terminate", "2s")],
             "reset" => vec![reset()],
             "refused" => {
-                let refusal = json!({"from": callers, "how": "refused", "for": "20s"});
+                let refusal = json!({"from": callers, "how": "refused", "for": time});
                 vec![each("connect_fails", "to", targets, &refusal), reset()]
             }
-            "silence" => vec![silence("20s")],
+            "silence" => vec![silence(time)],
             // The second fault lets some logins through, so that it reaches later answers too.
-            CUT_ANSWERS => vec![failing("truncated", "1", "2s"), wait("5s"), failing("truncated", "1/3", "15s")],
+            CUT_ANSWERS => vec![failing("truncated", "1", "2s"), wait("5s"), failing("truncated", "1/3", time)],
             HTTP_429 | HTTP_503 if dependency.hosts.iter().all(|host| self.has_other_protocol(host)) => {
                 return Err("it speaks no HTTP".into());
             }
-            HTTP_429 => vec![failing("throttled", "1", "20s")],
-            HTTP_503 => vec![failing("unavailable", "1", "20s")],
+            HTTP_429 => vec![failing("throttled", "1", time)],
+            HTTP_503 => vec![failing("unavailable", "1", time)],
             "pause" => vec![on_hosts("freeze", "5s")],
             "move" if dependency.hosts.iter().any(|host| self.deployment.has_fixed_address(host)) => {
                 return Err("it has a fixed or shared address".into());

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass_cache_sim::search::assess::replace;
-use stormglass_programs::{ASSESSED, Executables, Outcome, Scenario, Verbosity, Verdict};
+use stormglass_programs::{ASSESSED, Executables, Outcome, Scenario, Verbosity, Verdict, prolonged};
 
 use super::assessment::{Assessment, Cell, Effect};
 use crate::base::Seed;
@@ -52,6 +52,19 @@ impl Application {
         Some(format!("{} run {}", os::program(), shell_word(&path.to_string_lossy())))
     }
 
+    fn run(&self, failure: &UsualFailure, seed: Seed) -> Result<(Effect, Outcome), Stopped> {
+        let input = Input { small: Some(Small::Failure(failure.clone())), ..Input::new(0, seed) };
+        let outcome = self.system.run(&input, &Start::default()).outcome;
+
+        if outcome.verdict == Verdict::BadInput {
+            return Err(Stopped::BadInput(format!("{}: {}", self.path, outcome.message)));
+        }
+        if !outcome.has_booted() && outcome.verdict != Verdict::OverBudget {
+            return Err(Stopped::Unbooted(Box::new(outcome)));
+        }
+        Ok((Effect::of(&outcome), outcome))
+    }
+
     /// A cell shows the worst of its runs.
     fn cell(&self, failure: &UsualFailure, seeds: &[Seed]) -> Result<Cell, Stopped> {
         let cell = |effect, replay| Cell { failure: failure.name.clone(), of: failure.of.clone(), effect, replay };
@@ -61,16 +74,13 @@ impl Application {
 
         let mut runs = Vec::new();
         for seed in seeds {
-            let input = Input { small: Some(Small::Failure(failure.clone())), ..Input::new(0, *seed) };
-            let outcome = self.system.run(&input, &Start::default()).outcome;
+            let (effect, outcome) = self.run(failure, *seed)?;
+            let longer = prolonged(failure).filter(|_| effect.is_unnoticed());
+            runs.push((effect, outcome));
 
-            if outcome.verdict == Verdict::BadInput {
-                return Err(Stopped::BadInput(format!("{}: {}", self.path, outcome.message)));
+            if let Some(longer) = longer {
+                runs.push(self.run(&longer, *seed)?);
             }
-            if !outcome.has_booted() && outcome.verdict != Verdict::OverBudget {
-                return Err(Stopped::Unbooted(Box::new(outcome)));
-            }
-            runs.push((Effect::of(&outcome), outcome));
         }
 
         let (effect, outcome) = runs.into_iter().max_by_key(|(effect, _)| effect.severity()).unzip();

@@ -38,7 +38,7 @@ impl Effect {
     pub fn of(outcome: &Outcome) -> Self {
         match outcome.outage_of_tests {
             _ if outcome.verdict == Verdict::Pass && !outcome.has_had_fault() => {
-                Self::NotRun { why: "it had no effect, as when no connection is open".into() }
+                Self::NotRun { why: "it met no request, connection or server".into() }
             }
             // A restore is meant to lose data.
             Some(outage) if outcome.verdict == Verdict::Pass || outcome.has_only_accepted_loss() => Self::Recovered {
@@ -53,6 +53,11 @@ impl Effect {
                 of_dependency: outcome.is_of_dependency,
             },
         }
+    }
+
+    /// Whether the tests may have missed the failure.
+    pub const fn is_unnoticed(&self) -> bool {
+        matches!(self, Self::NotRun { .. } | Self::Recovered { has_failed_test: false, .. })
     }
 
     /// It orders the runs of one cell.
@@ -75,7 +80,7 @@ impl Effect {
             Self::Failed { of_dependency: true, .. } => "a dependency fails".into(),
             Self::Failed { verdict: Verdict::LivenessViolation, cured_by, .. } => match cured_by {
                 Some(service) => format!("broken until {service} restarts"),
-                None => "broken, also after restarts".into(),
+                None => "broken".into(),
             },
             Self::Failed { verdict, .. } => verdict.to_string(),
         }
@@ -220,12 +225,14 @@ impl Assessment {
         assess_page::document("Recovery by failure and dependency", &self.html())
     }
 
-    /// A case for each cell of the first configuration that was run.
+    /// A case for each cell of the first configuration that has judged the application.
     pub fn junit(&self) -> String {
         let mut cases = Vec::new();
+        let is_unjudged =
+            |cell: &Cell| matches!(cell.effect, Effect::NotRun { .. } | Effect::Failed { of_dependency: true, .. });
 
         for first in self.configurations.iter().take(1) {
-            for cell in first.cells.iter().filter(|cell| !matches!(cell.effect, Effect::NotRun { .. })) {
+            for cell in first.cells.iter().filter(|cell| !is_unjudged(cell)) {
                 let again = cell.replay.clone().unwrap_or_default();
                 let failure =
                     self.problem_of(cell).map(|(verdict, text)| ci::Failure { kind: verdict.to_string(), text, again });

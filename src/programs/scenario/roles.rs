@@ -113,7 +113,7 @@ impl Scenario {
             )?;
             require(self.has_leader(number), "`workload` is the number of a database's workload, counted from 1")?;
         } else if !role.is_watched() || !self.is_replicated_dependency(&role.on) {
-            require(role.says.is_some() != role.command.is_some(), "give it `says` or `command`, not both")?;
+            require(role.says.is_some() != role.command.is_some(), "give it exactly one of `says` and `command`")?;
         }
         let has_services = self.is_deployed() && !self.is_on_kubernetes();
         require(!role.stays_down || has_services, "`stays_down` needs `compose`")?;

@@ -20,6 +20,17 @@ def visit() -> None:
     assert status_of("GET", "/visits") == 200
 
 
+def visit_patiently() -> None:
+    while True:
+        with contextlib.suppress(OSError):
+            return visit()
+        time.sleep(0.5)
+
+
+def rest() -> None:
+    time.sleep(40)
+
+
 def read_count() -> None:
     connection = HTTPConnection("localhost", 8080, timeout=3)
     connection.request("GET", "/visits")
@@ -110,7 +121,7 @@ cases = ""
 has_failed = False
 readers = (visit, read_count, refuse_guest, visit_in_time, visit_until_deadline, visit_once_for_each_start)
 writers = (forget_user, sign_up, sign_up_and_leave, sign_up_in_folder, write_new_note)
-for test in (*readers, *writers, find_missing_note, add):
+for test in (rest, visit_patiently, *readers, *writers, find_missing_note, add):
     if test.__name__ not in sys.argv:
         continue
 

@@ -111,6 +111,22 @@ fn the_outage_is_measured_and_only_that_of_the_first_scenario_has_a_limit() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_pass_that_waits_has_an_outage_and_one_that_is_only_long_has_none() {
+    let limit = "assess s.yaml --only restart --max-outage 5s";
+    let patient = tests("visit_patiently").replace("10s", "60s");
+    assert_has(&shop("breaks-circuit", &[&patient]).exits(11, limit), &["no test failed", "--max-outage is 5s"]);
+
+    shop("", &[&patient.replace("visit_patiently", "visit_patiently rest")]).exits(0, limit);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_failure_that_falls_between_the_calls_of_a_long_suite_is_prolonged() {
+    let long_suite = tests("visit rest").replace("10s", "2m");
+    let cells = cells_of(&shop("", &[&long_suite]).exits(0, "assess s.yaml --only silence --format json --quiet"));
+    assert_eq!(cells[0]["has_failed_test"], true, "{cells:?}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn what_cannot_be_assessed_is_refused_and_an_empty_table_is_no_pass() {
     assert_has(&shop("", &[]).exits(2, "assess s.yaml"), &["it has no `tests`"]);
 
@@ -126,7 +142,7 @@ fn a_deposed_primary_stays_down_and_a_client_that_waits_for_it_is_broken() {
     assert_has(&told, &[" s after the crash"]);
 
     let told = replicated_shop("").exits(11, "assess shop --only primary-crash");
-    assert_has(&told, &["broken, also after restarts"]);
+    assert_has(&told, &["primary-crash  broken\n"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

@@ -94,6 +94,8 @@ pub struct Baseline {
     /// For each call of a pass: how long after the start of the command it began.
     pub delays_of_calls: Vec<Duration>,
     pub fewest_calls: usize,
+    pub longest_pass: Duration,
+    pub longest_call: Duration,
 }
 
 impl Baseline {
@@ -102,7 +104,11 @@ impl Baseline {
         let [names, later_names] = passes.map(|pass| BTreeSet::from_iter(pass.cases.iter().map(|case| &*case.name)));
         let [requests, later_requests] = passes.map(|pass| pass.calls.iter().filter_map(Call::http_request));
 
+        let answered = passes.iter().flat_map(|pass| &pass.calls).filter_map(|call| Some(call.ended? - call.began));
+
         let mut baseline = Self {
+            longest_pass: (first.ended - first.began).max(second.ended - second.began),
+            longest_call: answered.max().unwrap_or_default(),
             lasting_names: names.intersection(&later_names).map(ToString::to_string).collect(),
             words_of_names: Vocabulary::of(names.into_iter(), later_names.into_iter()),
             words_of_requests: Rc::new(Vocabulary::of(requests, later_requests)),
