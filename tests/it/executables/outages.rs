@@ -37,7 +37,7 @@ fn a_fault_on_a_role_that_nobody_has_is_no_pass() {
         elected("says: leads now", &format!("steps: [wait: 4s, {kill}, wait: 2s, {kill}]")).exits(13, "run s.yaml");
 
     assert_has(&told, &["no host had the role `leader`"]);
-    assert_has(&elected("says: x, command: x", "").exits(2, "run s.yaml"), &["roles, `leader`", "not both"]);
+    assert_has(&elected("says: x, command: x", "").exits(2, "run s.yaml"), &["roles, `leader`", "exactly one of"]);
 }
 
 fn log_with(keys: &str) -> Place {
