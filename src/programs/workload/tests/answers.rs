@@ -42,7 +42,7 @@ impl Tests {
         let mut wrong = BTreeMap::new();
 
         for (place, pass) in passes.iter().enumerate().filter(|(_, pass)| !pass.failures.is_empty()) {
-            let admissions = baseline.admissions_in(&pass.results);
+            let admissions = baseline.admissions_in(&pass.results.calls);
             for other in baseline.doubtful_successes_in(&pass.results) {
                 let subject = Subject::Requests(other.title.clone(), admissions[&other.title]);
                 wrong.insert(WrongAnswer { pass: place, subject }, describe(&other));

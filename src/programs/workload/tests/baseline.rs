@@ -127,7 +127,7 @@ impl Baseline {
         let [texts, later_texts] = passes.map(|pass| pass.calls.iter().map(|call| &*call.text));
         let words_of_texts = Vocabulary::of(texts, later_texts);
 
-        baseline.usual_statuses = passes.map(|pass| baseline.statuses_of(pass));
+        baseline.usual_statuses = passes.map(|pass| baseline.statuses_of(&pass.calls));
         for pass in passes {
             baseline.usual_exits.extend(pass.exit);
             baseline.usual_words.extend(plain_words_of(&pass.output).map(String::from));
@@ -150,7 +150,7 @@ impl Baseline {
     pub fn narrowing(&self, tests: &BTreeSet<String>, passes @ [first, second]: [&Results; 2]) -> Option<Narrowing> {
         let narrowing = Narrowing {
             tests: tests.clone(),
-            statuses: passes.map(|pass| self.statuses_of(pass)),
+            statuses: passes.map(|pass| self.statuses_of(&pass.calls)),
             delays_of_calls: second.delays_of_calls(),
             fewest_calls: first.calls.len().min(second.calls.len()),
         };
@@ -186,9 +186,9 @@ impl Baseline {
         tallies
     }
 
-    fn statuses_of(&self, results: &Results) -> BTreeMap<String, Vec<Option<u16>>> {
+    fn statuses_of(&self, calls: &[Call]) -> BTreeMap<String, Vec<Option<u16>>> {
         let mut statuses: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        for call in &results.calls {
+        for call in calls {
             statuses.entry(call.title(&self.words_of_requests)).or_default().push(call.status());
         }
         statuses
@@ -254,8 +254,8 @@ impl Baseline {
         !is_usual && (call.has_met_error() || call.status().is_none())
     }
 
-    pub fn admissions_in(&self, results: &Results) -> BTreeMap<String, Admissions> {
-        self.statuses_of(results).into_iter().map(|(title, statuses)| (title, Admissions::of(&statuses))).collect()
+    pub fn admissions_in(&self, calls: &[Call]) -> BTreeMap<String, Admissions> {
+        self.statuses_of(calls).into_iter().map(|(title, statuses)| (title, Admissions::of(&statuses))).collect()
     }
 
     /// Each call with its title, and with the status that it has without faults, if that is certain. After an error a
@@ -299,7 +299,7 @@ impl Baseline {
 
     /// The successes that may stand in place of a refusal. Only a control can tell.
     pub fn doubtful_successes_in(&self, results: &Results) -> Vec<OtherAnswer> {
-        let statuses = self.statuses_of(results);
+        let statuses = self.statuses_of(&results.calls);
         let mut doubtful = Vec::new();
 
         for (call, title, usual_status) in self.beside_usual(results) {

@@ -97,6 +97,15 @@ impl Repetition {
         Self { start: results.began - start_of_load, fates: fates.collect(), of_unlisted }
     }
 
+    /// The calls of the control's pass that stand beside those under the faults.
+    ///
+    /// A script stops at its wrong answer, and goes on in the control. Those later requests explain nothing.
+    pub fn comparable<'c>(&self, calls: &'c [Call], vocabulary: &Vocabulary) -> &'c [Call] {
+        let is_same = |(call, (title, _)): (&Call, &(String, Fate))| call.title(vocabulary) == *title;
+        let beginning = calls.get(..self.fates.len());
+        beginning.filter(|beginning| beginning.iter().zip(&self.fates).all(is_same)).unwrap_or(calls)
+    }
+
     pub fn interruptions(&self, baseline: &Baseline) -> Interruptions {
         let vocabulary = baseline.words_of_requests.clone();
         Interruptions { vocabulary, fates: self.fates.clone(), next: 0, of_unlisted: self.of_unlisted }
@@ -320,6 +329,21 @@ mod tests {
             [(); 4].map(|()| own.fate_of(&call)),
             [Fate::Unanswered, Fate::Refused, Fate::Served, Fate::Refused]
         );
+    }
+
+    #[test]
+    fn the_requests_after_the_end_of_a_stopped_pass_are_not_compared() {
+        let vocabulary = Vocabulary::default();
+        let call = |bytes: &&str| Call::begin(bytes.as_bytes(), Duration::ZERO);
+        let compared = |under_faults: &[&str], in_control: &[&str]| {
+            let fates = under_faults.iter().map(|bytes| (call(bytes).title(&vocabulary), Fate::Served)).collect();
+            let repetition = Repetition { start: Duration::ZERO, fates, of_unlisted: Fate::Served };
+            repetition.comparable(&Vec::from_iter(in_control.iter().map(call)), &vocabulary).len()
+        };
+
+        assert_eq!(compared(&["a"], &["a", "bb", "a"]), 1);
+        assert_eq!(compared(&["bb"], &["a", "bb", "a"]), 3, "the tests run in another order");
+        assert_eq!(compared(&["a", "bb"], &["a"]), 1);
     }
 
     #[test]

@@ -180,12 +180,17 @@ impl Tests {
     /// What it has shown as a control.
     pub fn observed(&self, cured_by: Option<&str>) -> Observed {
         let Some(passes) = self.passes.get() else { return Observed::default() };
-        let summary_of = |pass: &Pass| ControlPass {
-            failed_tests: tests_of(&pass.failures),
-            admissions: self.baseline.borrow().admissions_in(&pass.results),
+        let baseline = self.baseline.borrow();
+        let order = self.order.borrow();
+        let summary_of = |(place, pass): (usize, &Pass)| {
+            let all = &pass.results.calls;
+            let repetition = order.control.as_ref().and_then(|control| control.repetitions.get(place));
+            let calls =
+                repetition.map_or(&all[..], |repetition| repetition.comparable(all, &baseline.words_of_requests));
+            ControlPass { failed_tests: tests_of(&pass.failures), admissions: baseline.admissions_in(calls) }
         };
 
-        let passes = passes.all.borrow().iter().map(summary_of).collect();
+        let passes = passes.all.borrow().iter().enumerate().map(summary_of).collect();
         Observed { passes, symptoms: self.symptoms(cured_by).map(|(symptoms, _)| symptoms) }
     }
 
