@@ -97,6 +97,8 @@ pub struct Outages {
     hosts: BTreeMap<String, Host>,
     /// By the networks of the host and of its peer.
     links: BTreeMap<(HostId, HostId), Link>,
+    /// That of the run, from the first observation on.
+    reporter: Reporter,
 }
 
 impl Outages {
@@ -129,7 +131,8 @@ impl Outages {
 
             host.is_server = host.is_server || listens();
             host.ids = Some((id, network));
-            self.read_links(world, &sim.reporter(), name);
+            self.reporter = sim.reporter();
+            self.read_links(world, name);
         }
         if is_blocked(&[Layer::Network]) {
             self.note_delays(&*sim.lab().world, name);
@@ -147,13 +150,13 @@ impl Outages {
         }
     }
 
-    fn read_links(&mut self, world: &dyn World, reporter: &Reporter, name: &str) {
+    fn read_links(&mut self, world: &dyn World, name: &str) {
         let now = world.world_now().elapsed();
         let Some(host) = self.hosts.get_mut(name) else { return };
         let Some((_, own)) = host.ids else { return };
         let period = Period { from: std::mem::replace(&mut host.links_read_at, now), until: now };
 
-        let failing_services = reporter.failing_services();
+        let failing_services = self.reporter.failing_services();
         for (server, peer) in self.hosts.values().filter_map(|peer| peer.ids) {
             let directions = [world.link_counters(own, peer), world.link_counters(peer, own)];
             let cuts: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
@@ -180,7 +183,7 @@ impl Outages {
 
         // A fault may have hit a link since its last reading.
         for name in Vec::from_iter(self.hosts.keys().cloned()) {
-            self.read_links(&*kernel.world, &kernel.reporter, &name);
+            self.read_links(&*kernel.world, &name);
         }
 
         let now = kernel.world.world_now().elapsed();
@@ -229,7 +232,7 @@ impl Inquiry<'_> {
     }
 
     fn was_kept_away(&self, caller: &str, peer: &str, call: Call, aftermath: Duration) -> bool {
-        let Outages { hosts, links } = self.outages;
+        let Outages { hosts, links, .. } = self.outages;
         let Some(peer) = hosts.get(peer) else { return false };
         let caller = hosts.get(caller);
         let ids = caller.and_then(|caller| caller.ids).zip(peer.ids);
