@@ -162,7 +162,7 @@ impl Outages {
             let cuts: u64 = directions.iter().map(|link| link.blocked + link.held + link.resets + link.syns).sum();
 
             let link = self.links.entry((own, peer)).or_default();
-            link.cuts.note(cuts + world.dns_affected(own) + failing_services.affected(server), period);
+            link.cuts.note(cuts + world.dns_affected(own) + failing_services.affected(server, own), period);
             link.losses.note(directions.iter().map(|link| link.lost).sum(), period);
             link.usual_round_trip.get_or_insert_with(|| round_trip(world, own, peer));
         }

@@ -66,6 +66,25 @@ fn a_fault_that_has_not_kept_the_peer_away_excuses_no_exit() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_failing_service_excuses_only_the_clients_whose_answers_it_has_changed() {
+    // A request without a version of HTTP passes the proxy.
+    let asks = "busybox wget -q -O /dev/null http://db/";
+    let passes = "echo GET / | busybox nc db 80; exit 1";
+
+    for (script, code) in [(asks, 0), (passes, 15)] {
+        let once = format!("test -e /again && sleep 999; touch /again; sleep 3; {script}");
+        let compose = serde_json::json!({"services": {
+            "app": {"image": "box", "command": [once], "restart": "always"},
+            "other": {"image": "box", "command": [format!("while sleep 0.5; do {asks} || true; done")]},
+            "db": {"image": "box", "command": [SERVER]},
+        }});
+
+        let steps = "steps: [service_fails: {target: db, answers: unavailable, for: 4s}]";
+        services(steps, &compose.to_string()).exits(code, "run s.yaml");
+    }
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn a_timeout_may_wait_for_the_next_retransmission_and_no_longer() {
     // The last SYN is lost after 15 s, and the next one is due after 31 s.
     let dials = "busybox nc -w 30 db 80 </dev/null || { echo timed out >&2; exit 1; }";

@@ -2,6 +2,7 @@
 //!
 //! The client gets the last bytes and a FIN. The server hears nothing more until the client closes.
 
+use stormglass_lab::base::HostId;
 use stormglass_lab::io::ReadBuf;
 use stormglass_lab::rt::backend::SocketKey;
 
@@ -15,10 +16,12 @@ fn is_http_request(bytes: &[u8]) -> bool {
 }
 
 impl Tcp {
-    /// A health check on the server's own host does not pass the proxy.
-    fn is_exposed(&self, key: SocketKey) -> bool {
-        let is_remote = || self.kernel.net(|net, _| Ok(net.peer(key)?.ip() != net.local(key)?.ip())) == Ok(true);
-        self.is_accepted && self.kernel.reporter.failing_services().has(self.owner.host) && is_remote()
+    /// The client, if its connection passes the proxy. That of a health check on the server's own host does not.
+    fn exposed_client(&self, key: SocketKey) -> Option<HostId> {
+        if !self.is_accepted || !self.kernel.reporter.failing_services().has(self.owner.host) {
+            return None;
+        }
+        self.kernel.net(|net, _| Ok(net.remote_network(key))).ok()?
     }
 
     fn cut_off(&self, key: SocketKey, last_bytes: &[u8]) {
@@ -31,19 +34,15 @@ impl Tcp {
 
     /// Returns whether the connection has ended within these bytes of the server.
     pub(super) fn truncates(&self, key: SocketKey, bytes: &[u8]) -> bool {
-        if bytes.is_empty() || !self.is_exposed(key) {
-            return false;
-        }
-        let kept = self.kernel.reporter.failing_services().kept_of_answer(self.owner.host, bytes.len());
+        let Some(client) = self.exposed_client(key).filter(|_| !bytes.is_empty()) else { return false };
+        let kept = self.kernel.reporter.failing_services().kept_of_answer(self.owner.host, client, bytes.len());
         kept.inspect(|kept| self.cut_off(key, &bytes[..*kept])).is_some()
     }
 
     /// Returns whether these bytes of the client have got an error of HTTP.
     pub(super) fn refuses(&self, key: SocketKey, bytes: &[u8]) -> bool {
-        if !self.is_exposed(key) || !is_http_request(bytes) {
-            return false;
-        }
-        let Some(status) = self.kernel.reporter.failing_services().status_of_request(self.owner.host) else {
+        let Some(client) = self.exposed_client(key).filter(|_| is_http_request(bytes)) else { return false };
+        let Some(status) = self.kernel.reporter.failing_services().status_of_request(self.owner.host, client) else {
             return false;
         };
 

@@ -15,6 +15,7 @@ use super::conn::{Conn, Holder, Phase, Side};
 use super::slab::SlabKey;
 use super::unread::Written;
 use super::{Ctx, Net, Target};
+use crate::base::HostId;
 use crate::rt::backend::SocketKey;
 use crate::rt::errno;
 
@@ -214,5 +215,14 @@ impl Net {
             Phase::Up => Ok(shown(conn.end[1 - side].addr)),
             _ => Err(errno::error(errno::ENOTCONN)),
         }
+    }
+
+    /// The host whose network has the other end. None if the connection stays within one network.
+    pub fn remote_network(&self, stream: SocketKey) -> Option<HostId> {
+        let Target::Conn(key, side) = Target::of(stream) else { return None };
+        let ends = &self.conns.get(key)?.end;
+
+        let remote = self.network_of(ends[1 - side].host);
+        (remote != self.network_of(ends[side].host)).then_some(remote)
     }
 }
