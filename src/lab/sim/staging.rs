@@ -12,7 +12,7 @@ use super::storm::Spared;
 use super::{Client, Sim};
 use crate::base::ProcessId;
 use crate::harness::inject::ledger::Layer;
-use crate::world::disk::{DiskId, DiskImage};
+use crate::world::disk::DiskId;
 
 /// The name of a process beside a host's program. The log leaves out its start, which would look like a restart.
 pub(crate) const COMMAND: &str = "command";
@@ -181,11 +181,6 @@ impl Sim {
     /// All disks of a host.
     pub fn disks_of(&self, host: &str) -> Vec<DiskId> {
         self.with(host, |host| host.disks())
-    }
-
-    /// What a power loss now would leave of a disk. The rest of the run is the same as without this call.
-    pub fn unnoticed_snapshot(&self, disk: DiskId) -> Option<DiskImage> {
-        self.lab().disks.unnoticed_snapshot(disk).ok()
     }
 
     /// The host of the failure that has ended the run.

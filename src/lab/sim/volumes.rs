@@ -95,10 +95,19 @@ impl Sim {
     #[doc(hidden)]
     pub fn keep_snapshot(&self, host: &str, name: &str) {
         let disks = self.disks_of(host).into_iter();
-        let images = disks.filter_map(|disk| Some((disk, self.unnoticed_snapshot(disk)?)));
+        let images = disks.filter_map(|disk| Some((disk, self.lab.disks.unnoticed_snapshot(disk).ok()?)));
 
         let snapshot = Snapshot { at: self.lab.now(), images: Rc::new(images.collect()), outage: None };
         self.snapshots.borrow_mut().insert((host.into(), name.into()), snapshot);
+    }
+
+    /// Puts a kept snapshot back on a host without power. No oracle hears of it, so it excuses no loss.
+    #[doc(hidden)]
+    pub fn restore_unnoticed(&self, host: &str, name: &str) {
+        let snapshot = self.snapshots.borrow().get(&(host.into(), name.into())).cloned().unwrap_or_default();
+        for (disk, image) in snapshot.images.iter() {
+            let _exists = self.lab.disks.restore(*disk, image);
+        }
     }
 
     /// The volumes of a host are its disks beside the root. If it has none, they are its root.

@@ -112,7 +112,7 @@ impl Play<'_> {
         outcome.loss_holders = losses.into_iter().flat_map(|loss| loss.holders).collect();
         outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
 
-        let has_wiped = order.is_canary && self.booted && self.fresh_disks.borrow().is_none();
+        let has_wiped = order.is_canary && self.booted && !self.is_wipe_due.get();
         let has_data_checks = has_history || !self.scenario.checks.is_empty();
         if has_wiped && has_data_checks {
             outcome.canary = self.judge_canary(&outcome);

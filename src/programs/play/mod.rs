@@ -31,8 +31,8 @@ use crate::log::Log;
 use crate::operator_log::OperatorLog;
 use crate::outages::Outages;
 use crate::runner::{Duty, Runner, SLICE, Task};
-use crate::scenario::{EMPTY_SNAPSHOT, Scenario};
-use crate::stage::{FreshDisks, Stage, kernel};
+use crate::scenario::Scenario;
+use crate::stage::{Stage, kernel};
 use crate::worker::{Boot, Order};
 use crate::workload::templates::{self, Command, Schedule};
 use crate::workload::{self, Suspicion, Workload};
@@ -76,8 +76,8 @@ pub struct Play<'s> {
     end_of_faults: Rc<Cell<Duration>>,
     is_trial: bool,
     pub facts: RefCell<Facts>,
-    /// Any boot may become a canary, which has these until it has wiped the disks.
-    fresh_disks: RefCell<Option<FreshDisks>>,
+    /// Whether it is a canary that has yet to wipe the disks.
+    is_wipe_due: Cell<bool>,
     /// How often a known bug had come when the canary wiped the disks.
     known_bugs_before_wipe: Cell<u64>,
     calm: Calm,
@@ -123,7 +123,7 @@ impl<'s> Play<'s> {
             end_of_faults: Rc::default(),
             is_trial: boot.is_trial,
             facts: RefCell::default(),
-            fresh_disks: RefCell::default(),
+            is_wipe_due: Cell::new(false),
             known_bugs_before_wipe: Cell::new(0),
             calm: Calm::default(),
             suspicion: RefCell::default(),
@@ -172,10 +172,7 @@ impl<'s> Play<'s> {
             if let Some(services) = self.stage.services.get().filter(|_| self.is_trial) {
                 services.let_complete(|_| true);
             }
-            self.fresh_disks.replace(Some(self.stage.fresh_disks(sim)));
-            for host in self.scenario.server_hosts().iter().filter(|_| self.stage.cluster().is_none()) {
-                sim.keep_snapshot(host, EMPTY_SNAPSHOT);
-            }
+            self.stage.keep_empty_disks(sim);
 
             // A storm needs to know the other ends of the servers' links.
             for host in self
@@ -253,9 +250,7 @@ impl<'s> Play<'s> {
     pub fn run(&mut self, order: &Order, checkpoint: Checkpoint<'_>) -> Result<(), Panic> {
         let mut lesser_failures = Vec::new();
         self.session.keep_listeners(order.variation.is_some(), order.small.is_some());
-        if !order.is_canary {
-            self.fresh_disks.take();
-        }
+        self.is_wipe_due.set(order.is_canary);
 
         catch_unwind(AssertUnwindSafe(|| {
             if let Some(attempt) = order.ext4_attempt {
@@ -470,9 +465,9 @@ impl<'s> Play<'s> {
     }
 
     fn wipe_if_canary(&self) {
-        if let Some(fresh) = self.fresh_disks.take() {
+        if self.is_wipe_due.take() {
             self.known_bugs_before_wipe.set(self.session.sim.count_known_bugs());
-            self.stage.wipe(&self.session.sim, &fresh);
+            self.stage.wipe(&self.session.sim);
 
             // A check must fail for the loss, and not for the restart.
             if self.scenario.has_checks() {

@@ -35,7 +35,6 @@ pub use self::errors::Logged;
 pub use self::one_shots::COMPLETED;
 pub use self::roles::Takeover;
 use self::services::Services;
-pub use self::wipe::FreshDisks;
 use crate::Scenario;
 use crate::deployment::Secrets;
 use crate::images::Images;
