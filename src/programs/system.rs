@@ -26,7 +26,7 @@ use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
 use crate::scenario::{System, plan_of, tests_of_plan};
 use crate::steering::{Steering, kinds_of};
-use crate::usual::{HOUR_DOWN, Script};
+use crate::usual::Script;
 use crate::worker::Order;
 use crate::workload::Choice;
 use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
@@ -356,12 +356,6 @@ impl SystemUnderTest for Executables {
                 outcome.answer.planned().iter().zip(outcome.answer.results()).filter(|(_, result)| result.is_drawn);
             let kinds = kinds_of(&Vec::from_iter(drawn.map(|(step, _)| step.clone()))).collect();
             lock(steering).learn(kinds, outcome.signature().filter(|_| self.has_failed(&outcome)));
-        }
-
-        // A service that exits without its dependency boots once a minute in that hour. A hunt has better uses for its time.
-        let is_hour = matches!(&input.small, Some(Small::Failure(failure)) if failure.name == HOUR_DOWN);
-        if is_hour && outcome.verdict == Verdict::OverBudget && self.steering.is_some() {
-            outcome = Outcome { is_skipped: true, ..Outcome::without_run(outcome.seed, Verdict::Pass, String::new()) };
         }
 
         let is_news = !start.is_fresh && ![Verdict::Pass, Verdict::BadInput].contains(&outcome.verdict);
