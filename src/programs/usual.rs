@@ -29,7 +29,7 @@ pub const ASSESSED: [(&str, &str); 13] = [
     (HOUR_DOWN, "it is killed, and is down for an hour"),
 ];
 /// Those of a hunt, in their order. A restart of the JVM costs more than most failures, so the failovers come first.
-const HUNTED: [&str; 18] = [
+const HUNTED: [&str; 19] = [
     UNSEEN_FAILOVER,
     PRIMARY_CRASH,
     "restart",
@@ -47,6 +47,7 @@ const HUNTED: [&str; 18] = [
     "silence",
     "lost-at-message-4",
     OLDER_VOLUME,
+    EMPTY_VOLUME,
     HOUR_DOWN,
 ];
 const PRIMARY_CRASH: &str = "primary-crash";
@@ -56,7 +57,7 @@ const EMPTY_VOLUME: &str = "empty-volume";
 const CUT_ANSWERS: &str = "cut-answers";
 const HTTP_429: &str = "http-429";
 const HTTP_503: &str = "http-503";
-pub const HOUR_DOWN: &str = "hour-down";
+const HOUR_DOWN: &str = "hour-down";
 
 /// With this suffix, these failures last five minutes. In 20 s, a long suite may make no call to the dependency.
 const PROLONGED: &str = "-prolonged";
@@ -120,8 +121,8 @@ impl Scenario {
     fn why_without_usual_failures(&self) -> Option<&'static str> {
         if self.dependencies.as_ref().is_none_or(BTreeSet::is_empty) {
             Some("it has no `dependencies`")
-        } else if self.is_on_kubernetes() {
-            Some("it has `manifests`, and only the dependencies of a compose file are assessed")
+        } else if self.has_control_plane() {
+            Some("it has `control_plane`")
         } else if self.all_programs().next().is_some() {
             Some("it has programs of its own, which are told the length of a run when it boots")
         } else if self.boot.is_some() {
@@ -140,9 +141,10 @@ impl Scenario {
         Ok(self)
     }
 
+    /// The pods of a Deployment have one pattern, which a step takes for the first of them.
     fn hosts_of(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let containers = self.deployment.containers.iter().filter(|container| is_wanted(&container.service));
-        containers.map(|container| container.host.clone()).collect()
+        let services = self.deployment.services.iter().filter(|(name, _)| is_wanted(name));
+        services.flat_map(|(_, hosts)| hosts.clone()).collect()
     }
 
     /// Whether it is a known database whose clients use no HTTP.
@@ -157,8 +159,8 @@ impl Scenario {
         let mut all = Vec::new();
 
         for (name, role) in self.roles.iter().filter(|(name, _)| self.is_host_of_dependency(name)) {
-            let mut hosts = self.server_hosts();
-            hosts.retain(|host| role.on.names().iter().any(|pattern| matches(pattern, host)));
+            let mut hosts = self.hosts_of(|_| true);
+            hosts.retain(|host| role.can_be_on(host));
             all.push(Dependency { name, is_role: true, targets: vec![name.clone()], hosts });
         }
 
@@ -191,12 +193,17 @@ impl Scenario {
         let on_hosts = |kind: &str, time: &str| each(kind, "target", targets, &json!({"for": time}));
         let kill = |time: &str| each("kill", "target", targets, &json!({"restart_after": time}));
         let silence = |time: &str| each("partition", "from", targets, &json!({"for": time}));
-        let reset = || each("reset_connections", "from", targets, &json!({"to": callers}));
+        // A pattern would leave the connections of a caller's other pods open.
+        let reset_ends = if self.is_on_kubernetes() { json!({}) } else { json!({"to": callers}) };
+        let reset = || each("reset_connections", "from", targets, &reset_ends);
         let failing = |answers: &str, odds: &str, time: &str| {
             each("service_fails", "target", targets, &json!({"answers": answers, "odds": odds, "for": time}))
         };
 
         let steps = match name {
+            CUT_ANSWERS | HTTP_429 | HTTP_503 | EMPTY_VOLUME | PRIMARY_CRASH if self.is_on_kubernetes() => {
+                return Err("it needs a compose file".into());
+            }
             "restart" => vec![on_hosts("terminate", "2s")],
             "reset" => vec![reset()],
             "refused" => {
@@ -216,6 +223,9 @@ impl Scenario {
                 return Err("it has a fixed or shared address".into());
             }
             // The partition swallows the ends of the connections.
+            "move" if self.is_on_kubernetes() => {
+                vec![silence("45s"), wait("1s"), each("delete_pod", "target", targets, &json!({}))]
+            }
             "move" => vec![silence("15s"), wait("1s"), on_hosts("new_address", "2s")],
             OLDER_VOLUME => vec![on_hosts("restore_volumes", "10s"), wait("15s")],
             EMPTY_VOLUME => vec![each("restore_volumes", "target", targets, &json!({"name": EMPTY_SNAPSHOT}))],
@@ -259,6 +269,7 @@ impl Scenario {
         // Each step has its duration, so the length of the run can follow from them.
         let numbered = read_steps(&self.written_steps(&failure.name, dependency)?, Span::secs(24 * 3600))?;
         let steps = Vec::from_iter(numbered.into_iter().map(|entry| entry.step));
+        steps.iter().try_for_each(|step| self.validate_step(step))?;
 
         let mut run_keys = RunKeys { lasting: Span(end_of(&steps) + AFTERMATH), ..self.run_keys() };
         if failure.name == PRIMARY_CRASH {

@@ -23,6 +23,8 @@ pub enum Effect {
         outage_ms: u64,
         is_after_failover: bool,
         has_failed_test: bool,
+        /// Whether data is gone that the scenario accepts to lose.
+        has_lost_data: bool,
     },
     Failed {
         verdict: Verdict,
@@ -45,6 +47,7 @@ impl Effect {
                 outage_ms: outage.time.as_millis() as u64,
                 is_after_failover: outage.is_of_failover,
                 has_failed_test: outage.is_noticed,
+                has_lost_data: outcome.verdict == Verdict::DataLoss,
             },
             _ => Self::Failed {
                 verdict: outcome.verdict.max(Verdict::Vacuous),
@@ -72,11 +75,15 @@ impl Effect {
     fn in_brief(&self) -> String {
         match self {
             Self::NotRun { .. } => "-".into(),
-            Self::Recovered { outage_ms, has_failed_test: false, .. } => {
-                format!("{}, no test failed", seconds(*outage_ms))
+            Self::Recovered { outage_ms, is_after_failover, has_failed_test, has_lost_data } => {
+                let remark = match (has_failed_test, is_after_failover) {
+                    (false, _) => ", no test failed",
+                    (true, true) => " after the crash",
+                    (true, false) => "",
+                };
+                let loss = if *has_lost_data { ", data lost" } else { "" };
+                format!("{}{remark}{loss}", seconds(*outage_ms))
             }
-            Self::Recovered { outage_ms, is_after_failover: false, .. } => seconds(*outage_ms),
-            Self::Recovered { outage_ms, .. } => format!("{} after the crash", seconds(*outage_ms)),
             Self::Failed { of_dependency: true, .. } => "a dependency fails".into(),
             Self::Failed { verdict: Verdict::LivenessViolation, cured_by, .. } => match cured_by {
                 Some(service) => format!("broken until {service} restarts"),

@@ -1,9 +1,11 @@
 //! The usual failures of an application's dependencies, in `assess` and in a hunt. They need `python3` and `redis-server`.
 
+use std::process::Command;
+
 use serde_json::Value;
 
 use super::applications::{IMAGES, checkout, shop, tests};
-use super::{Place, assert_has};
+use super::{Place, assert_has, program};
 
 /// More services for the compose file of the shop. Sentinel knows the servers by their addresses.
 const REPLICAS: &str = "
@@ -49,6 +51,44 @@ files:
 clients: [{hosts: [client], command: [python3, /client.py]}]
 for: 5m
 "#;
+
+const ONLY_DATABASE: &str =
+    "services: {db: {image: redis, command: redis-server --protected-mode no, ports: ['6379:6379']}}";
+const PING: &str = r#"
+import socket
+connection = socket.create_connection(("localhost", 6379), 2)
+connection.sendall(b"PING\r\n")
+assert connection.recv(9) == b"+PONG\r\n"
+"#;
+
+/// The Service of the database is headless, so its name leads to the address of the pod.
+const SHOP_PODS: &str = "
+{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {clusterIP: None, selector: {app: db}, ports: [port: 6379]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 8080, targetPort: 80}]}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  serviceName: db
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec: {containers: [{name: db, image: redis, command: [redis-server, --protected-mode, 'no', --save, '']}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      volumes: [{name: code, configMap: {name: code}}]
+      containers:
+        - {name: web, image: shop, command: [python3, /app/shop.py, 'BUGS'], volumeMounts: [{name: code, mountPath: /app}]}
+";
 
 fn cells_of(printed: &str) -> Vec<Value> {
     let assessment: Value = serde_json::from_str(printed.lines().next().unwrap()).unwrap();
@@ -202,4 +242,76 @@ fn an_empty_volume_has_lost_everything_and_that_is_no_violation() {
     let notes = "workloads: [{hosts: web, http: {write: {path: /$(KEY), body: $(VALUE)}, read: {path: /$(KEY)}}}]";
     let steps = "steps: [wait: 3s, restore_volumes: {target: db, name: empty}]";
     assert_has(&shop("", &[notes, steps]).exits(20, "run s.yaml"), &["went back to its snapshot at 0.0"]);
+
+    // Without a volume, the data is on the container's own disk.
+    let place = shop("", &[notes, &tests("visit")]);
+    let compose = place.read("compose.yaml").replace("--dir /data", "--dir /tmp").replace("volumes: [data:/data]", "");
+    let told = place.with("compose.yaml", &compose).exits(0, "assess s.yaml --only restart,empty-volume");
+    let rows = Vec::from_iter(told.lines().filter(|line| line.ends_with(", data lost")));
+    assert!(matches!(rows[..], [row] if row.contains("empty-volume")), "{told}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_compose_file_of_only_databases_has_dependencies() {
+    let place = Place::new("").with("compose.yaml", ONLY_DATABASE).with("tests/ping.py", PING);
+    let mut new = place.command("new shop --from compose.yaml --tests");
+    new.arg("python3 tests/ping.py");
+    Place::ends(0, new);
+
+    let written = place.read("scenarios/shop.yaml");
+    assert_has(&written, &[r#"dependencies: ["db"]"#]);
+    let scenario = written + IMAGES.replace("shop:", "python:").as_str();
+    let place = place.with("scenarios/shop.yaml", &scenario);
+
+    let cells = cells_of(&place.exits(0, "assess shop --only refused --format json --quiet"));
+    assert_eq!(cells[0]["has_failed_test"], true, "{cells:?}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn the_pods_of_an_application_are_assessed() {
+    let assessed = |bugs: &str, code| {
+        let code_of_shop = serde_json::json!({
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "code"},
+            "data": {"shop.py": include_str!("shop.py")},
+        });
+        let manifests = format!("{code_of_shop}\n---{}", SHOP_PODS.replace("BUGS", bugs));
+        let tests = "tests: {image: shop, copy: [tests], within: 20s, command: python3 tests/api.py visit}";
+
+        let place = Place::new(&format!("name: s\nmanifests: m.yaml\nfor: 5s\ndependencies: [db]\n{tests}{IMAGES}"))
+            .with("m.yaml", &manifests)
+            .with("tests/api.py", &include_str!("shop_tests.py").replace("localhost", "web"));
+        cells_of(&place.exits(code, "assess s.yaml --only reset,move,empty-volume,minutes-down --format json --quiet"))
+    };
+    let effects = |cells: &[Value]| Vec::from_iter(cells.iter().map(|cell| cell["effect"].clone()));
+
+    assert_eq!(effects(&assessed("", 0)), ["recovered", "recovered", "not_run", "recovered"]);
+    assert_eq!(effects(&assessed("caches-address", 11)), ["recovered", "failed", "not_run", "recovered"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_killed_hunt_resumes_within_the_list() {
+    let place = shop("loses-patience", &[&tests("visit"), "storm: {}"]);
+    let hunt = "hunt s.yaml --seed-base 0 --jobs 1 --until-failures 1";
+    let script = format!(
+        r#""$0" {hunt} &
+        until grep -qs is_usual_failure failures/hunt.jsonl || ! kill -0 $!; do sleep 0.1; done
+        kill -KILL $!; wait"#
+    );
+
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script]).arg(program().get_program()).current_dir(&place.0);
+    Place::ends(0, shell);
+    let before = place.read("failures/hunt.jsonl");
+
+    // The third failure of the list shows the bug.
+    place.exits(11, hunt);
+    let after = place.read("failures/hunt.jsonl");
+    assert!(after.starts_with(&before), "{after}");
+    assert_eq!(after.matches("is_usual_failure").count(), 3, "{after}");
+}
+
+#[test]
+fn a_stored_log_with_usual_failures_is_merged() {
+    let place = Place::new("").with("old/hunt.jsonl", include_str!("hunt-2.jsonl"));
+    assert_has(&place.exits(11, "merge old"), &["1 failed"]);
 }
