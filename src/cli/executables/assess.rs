@@ -104,9 +104,17 @@ impl Application {
         for places in [0..first, first..failures.len()] {
             let mut ended = Vec::new();
             let run = |place: usize| (place, self.cell(&failures[place], &seeds));
-            child::each(places, args.jobs.unwrap_or_else(os::cores), run, |cell| {
+            child::each(places, args.jobs.unwrap_or_else(os::cores), run, |(place, cell)| {
                 bar.inc(1);
-                ended.push(cell);
+
+                // A log has no bar, and must keep the cells of a job that is cancelled.
+                if let Ok(Cell { failure, of, effect, .. }) = &cell
+                    && bar.is_hidden()
+                    && !args.quiet
+                {
+                    os::err(&format!("{failure} of {of}: {}\n", effect.in_brief()));
+                }
+                ended.push((place, cell));
             });
 
             ended.sort_by_key(|(place, _)| *place);

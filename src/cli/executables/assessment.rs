@@ -72,7 +72,7 @@ impl Effect {
         }
     }
 
-    fn in_brief(&self) -> String {
+    pub fn in_brief(&self) -> String {
         match self {
             Self::NotRun { .. } => "-".into(),
             Self::Recovered { outage_ms, is_after_failover, has_failed_test, has_lost_data } => {

@@ -55,6 +55,11 @@ impl Sim {
         }
     }
 
+    /// Puts all later hosts into one rack, whatever the seed has drawn.
+    pub fn keep_hosts_close(&self) {
+        self.farthest.set(0);
+    }
+
     /// Makes all changes on all disks durable, as they are on a machine that has been up for long.
     pub fn write_disks_back(&self) {
         self.lab.disks.write_all_back();

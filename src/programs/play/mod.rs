@@ -110,6 +110,10 @@ impl<'s> Play<'s> {
         if let Some(date) = boot.scenario.date {
             session.sim.set_date(date.since_unix_epoch());
         }
+        // Between distant hosts, an outage would mostly measure the network.
+        if boot.scenario.tests.as_ref().is_some_and(|tests| tests.timed) {
+            session.sim.keep_hosts_close();
+        }
 
         Self {
             scenario: &boot.scenario,
