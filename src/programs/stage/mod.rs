@@ -194,6 +194,14 @@ impl Stage {
         self.scenario.server_hosts()
     }
 
+    /// How many hosts the largest of the team's own services has now.
+    pub fn most_replicas(&self) -> usize {
+        let servers = self.servers();
+        let replicas =
+            |name| servers.iter().filter(|host| self.scenario.deployment.service_of(host) == Some(name)).count();
+        self.scenario.own_services().into_iter().map(replicas).max().unwrap_or(1)
+    }
+
     /// The services, or the containers of the pods as `POD/CONTAINER`.
     pub fn containers(&self) -> Vec<String> {
         let services = self.scenario.deployment.containers.iter().map(|container| container.host.clone());

@@ -140,7 +140,7 @@ impl Tests {
         };
 
         let terms = passes.terms(self.within, now);
-        let standing = terms.map(|terms| Standing::of(&passes.all.borrow(), &terms));
+        let standing = terms.map(|terms| Standing::of(&passes.all.borrow(), &terms, self.stage.most_replicas()));
 
         // Only a fresh start can fail for good.
         let start = if terms.is_some_and(|terms| now >= terms.deadline) { Start::Fresh } else { Start::Copy };

@@ -9,6 +9,8 @@ use super::baseline::TestFailure;
 use super::results::Results;
 
 const PASSES_IN_A_ROW: usize = 3;
+/// A request reaches only one replica of a service, and another one may be broken.
+const PASSES_PER_FURTHER_REPLICA: usize = 4;
 /// A suite that keeps failing gets at most so many tries within its time, at a steady pace.
 const TRIES: u32 = 24;
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
@@ -51,10 +53,11 @@ pub enum Standing {
 }
 
 impl Standing {
-    pub fn of(passes: &[Pass], terms: &Terms) -> Self {
+    /// `replicas` are those of the largest service under test.
+    pub fn of(passes: &[Pass], terms: &Terms, replicas: usize) -> Self {
         let mut in_a_row = 0;
         let mut has_passed_twice = false;
-        let mut further_passes = 0;
+        let mut further_passes = replicas.saturating_sub(1) * PASSES_PER_FURTHER_REPLICA;
         let mut next_try = terms.tries_from;
         let mut latest = None;
 
@@ -118,11 +121,15 @@ mod tests {
 
     /// Runs the passes that the judge asks for. `app` gets the number and the second of each.
     fn recovers(app: impl Fn(usize, u64) -> Pass) -> bool {
+        recovers_with(1, app)
+    }
+
+    fn recovers_with(replicas: usize, app: impl Fn(usize, u64) -> Pass) -> bool {
         let mut passes = Vec::new();
         let mut now = Duration::ZERO;
 
         loop {
-            match Standing::of(&passes, &TERMS) {
+            match Standing::of(&passes, &TERMS, replicas) {
                 Standing::Open(due) | Standing::Last(Some(due)) => now = now.max(due),
                 standing => return standing == Standing::Recovered,
             }
@@ -148,6 +155,12 @@ mod tests {
         assert!(!recovers(|_, second| pass(second > 20)), "it fails only at the end");
         assert!(!recovers(|number, _| pass(number % 3 == 0)), "it never passes three times");
         assert!(!recovers(|number, _| pass(number % 5 < 2)), "it passes three times, and then fails again");
+    }
+
+    #[test]
+    fn one_broken_replica_of_four_does_not_pass_by_luck() {
+        assert!(recovers_with(4, |_, _| pass(false)));
+        assert!(!recovers_with(4, |number, _| pass(number % 4 == 3)));
     }
 
     #[test]
