@@ -38,11 +38,20 @@ const SOURCE_FILES: [&str; 6] = [".cjs", ".js", ".mjs", ".py", ".rb", ".ts"];
 /// Among several services of one image, such as a worker and a dashboard, the one with such a name serves the API.
 const USUAL_SERVICES: [&str; 5] = ["api", "app", "backend", "server", "web"];
 const NODE_PROGRAMS: [&str; 5] = ["node", "npm", "npx", "pnpm", "yarn"];
+const SCRIPT_RUNNERS: [&str; 3] = ["npm", "pnpm", "yarn"];
 /// These tools compile the tests, so they need the whole project. That is all but these entries and the hidden ones.
 const BUILD_TOOLS: [&str; 7] = ["cargo", "dotnet", "go", "gradle", "gradlew", "mvn", "mvnw"];
 const NO_SOURCES: [&str; 5] = ["failures", "node_modules", "scenarios", "stormglass-failures", "target"];
 /// The wrapper of Maven reads this hidden folder.
 const MAVEN_SETTINGS: &str = ".mvn";
+
+fn is_setting(name: &str) -> bool {
+    SETTINGS.split_whitespace().any(|start| name.starts_with(start))
+}
+
+fn is_of_project(name: &str) -> bool {
+    !name.starts_with('.') && !NO_SOURCES.contains(&name)
+}
 
 fn build_tool(command: &TestCommand) -> Option<&str> {
     let mut names = command.programs().into_iter().filter_map(|program| program.rsplit('/').next());
@@ -65,7 +74,12 @@ fn needed(command: &TestCommand, entries: &BTreeSet<String>, is_package: impl Fn
     let matching = |fits: &dyn Fn(&str) -> bool| BTreeSet::from_iter(entries.iter().filter(|name| fits(name)).cloned());
 
     if build_tool(command).is_some() {
-        return matching(&|name| name == MAVEN_SETTINGS || !name.starts_with('.') && !NO_SOURCES.contains(&name));
+        return matching(&|name| name == MAVEN_SETTINGS || is_of_project(name));
+    }
+
+    // A script of `package.json` may use any file of the project.
+    if command.programs().iter().any(|program| SCRIPT_RUNNERS.contains(program)) && entries.contains("package.json") {
+        return matching(&|name| name == "node_modules" || is_setting(name) || is_of_project(name));
     }
 
     let is_named = |name: &str| named.iter().any(|pattern| stormglass_kernel::runtime::matches(pattern, name));
@@ -73,7 +87,7 @@ fn needed(command: &TestCommand, entries: &BTreeSet<String>, is_package: impl Fn
 
     // Without tests on this machine, the image has them, and their settings too.
     if !needed.is_empty() {
-        needed.extend(matching(&|name| SETTINGS.split_whitespace().any(|start| name.starts_with(start))));
+        needed.extend(matching(&is_setting));
         needed.extend(matching(&|name| name == "node_modules" && runs_node));
         needed.extend(matching(&|name| SOURCE_FOLDERS.contains(&name) || is_package(name)));
         needed.extend(matching(&|name| SOURCE_FILES.iter().any(|ending| name.ends_with(ending))));
@@ -190,7 +204,7 @@ mod tests {
     fn the_tests_get_their_files_and_no_others() {
         assert_eq!(copied("pytest ./qa/api.py::test_a", ".env data qa pytest.ini node_modules"), "pytest.ini qa");
         assert_eq!(copied("pytest", "docs manage.py shop src tests"), "manage.py shop src tests");
-        assert_eq!(copied("npm test", "node_modules package.json src test"), "node_modules package.json src test");
+        assert_eq!(copied("npm test", "bin failures node_modules package.json"), "bin node_modules package.json");
         assert_eq!(copied("hurl --test *.hurl", "a.hurl b.hurl c.txt"), "a.hurl b.hurl");
         assert_eq!(copied("go test ./e2e/...", ".git e2e go.mod internal scenarios"), "e2e go.mod internal");
         assert_eq!(copied("./mvnw verify", ".env .mvn mvnw pom.xml src target"), ".mvn mvnw pom.xml src");
