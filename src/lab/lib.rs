@@ -79,8 +79,10 @@
 //! | [`Sim::partition`], [`Sim::partition_one_way`], [`Sim::isolate`], [`Sim::slow_link`], [`Sim::lossy_link`], [`Sim::reset_connections`] | inject network faults |
 //! | [`Sim::disk_full`], [`Sim::disk_stall`], [`Sim::disk_sync_error`], [`Sim::disk_fault`], [`Sim::wrong_clock`] | inject disk and clock faults |
 //! | [`Sim::storm`], [`Sim::storm_of`], [`Sim::heal`] | start a storm (random faults chosen by the seed); end all faults |
+//! | [`Sim::steps`], [`Sim::role`] | carry out the steps of a scenario file; name the leader, so that steps and storms can aim at it |
 //! | [`Sim::filesystem`], [`Sim::add_disk`] | choose what a power loss can undo; give a host another disk |
 //! | [`Sim::chance`] | get a seeded RNG |
+//! | [`Seeds::plans`], [`Seeds::known`] | keep shrunk plans as regression tests; count a known bug |
 //! | [`Seeds::catch`] | check that the test detects a planted bug |
 //! | [`history`] | check linearizability against a register, map or queue |
 //!
@@ -113,6 +115,7 @@
 //! | variable | effect |
 //! |---|---|
 //! | `STORMGLASS_SEED=17` | run one seed with its full log |
+//! | `STORMGLASS_DATE=1799539200` | the Unix time at which the clocks of seeds begin; by default the next midnight in UTC |
 //! | `STORMGLASS_PLAN=FILE` | replay a plan file |
 //! | `STORMGLASS_VARIATION=JSON` | with a seed: vary its storms as a hunt with a corpus did |
 //! | `STORMGLASS_CALL=2` | with a seed or plan: run only the second `run` or `catch` of a test that has several |
@@ -189,6 +192,7 @@ pub mod __private {
     pub use stormglass_rt::__private::*;
 
     pub use crate::history::shown::{linearize, mark_evidence, show_history};
+    pub use crate::seeds::command::of_test as command_of_test;
     pub use crate::seeds::steering::Listeners;
     pub use crate::sim::course::{Carrier, StepResult};
     pub use crate::sim::covered::{Covered, Lack};
@@ -203,9 +207,9 @@ pub mod __private {
     pub use crate::sim::shapes::Role;
     pub use crate::sim::step::{
         Act, ApiAnswer, AttachAnswer, CACHE_ONLY, Damage, Detail, Moment, Needs, Planned, StepKind, TaintEffect,
-        Targets, Words,
+        Targets, Words, entries,
     };
-    pub use crate::sim::volumes::Volumes;
+    pub use crate::sim::volumes::{EMPTY_SNAPSHOT, Volumes};
     pub use crate::world::disk::page_cache::{Allocation, PageCache};
     pub use crate::world::engine::glass::clocks::HostClocks;
     pub use crate::world::engine::glass::net::sharing::{Reuse, SocketDetails};

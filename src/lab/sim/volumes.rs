@@ -10,6 +10,9 @@ use super::{Fault, Sim};
 use crate::base::SimTime;
 use crate::world::disk::{DiskId, DiskImage};
 
+/// The snapshot that always exists. It has the volumes before their first use.
+pub const EMPTY_SNAPSHOT: &str = "empty";
+
 #[derive(Default, Clone)]
 pub(super) struct Snapshot {
     at: SimTime,
@@ -63,6 +66,20 @@ impl Sim {
         restored
     }
 
+    /// For volumes that no deployment has filled. Returns how many it has emptied.
+    fn empty(&self, target: &str, volumes: &Volumes) -> u64 {
+        let mut emptied = 0;
+        for disk in &volumes.disks {
+            (volumes.stop_users)(self, *disk);
+            emptied += u64::from(self.lab.disks.wipe(*disk).is_ok());
+        }
+
+        if emptied > 0 {
+            self.reporter.add_restore(Restore { target: target.into(), snapshot: SimTime::ZERO, at: self.lab.now() });
+        }
+        emptied
+    }
+
     /// Takes a snapshot of these volumes now, and restores it when the fault ends.
     #[doc(hidden)]
     pub fn restore_volumes(&self, target: &str, volumes: Volumes) -> Fault<'_> {
@@ -84,7 +101,10 @@ impl Sim {
             }
             Detail::RestoreVolumes { name: Some(name) } => {
                 let snapshot = self.snapshots.borrow().get(&key(name)).cloned();
-                self.restore(&act.target, &snapshot.unwrap_or_default(), &volumes.stop_users)
+                match snapshot {
+                    None if name == EMPTY_SNAPSHOT => self.empty(&act.target, &volumes),
+                    _ => self.restore(&act.target, &snapshot.unwrap_or_default(), &volumes.stop_users),
+                }
             }
             _ => return self.restore_volumes(&act.target, volumes).lasts(act.lasting.unwrap_or_default().0),
         };

@@ -46,7 +46,6 @@ pub(crate) use self::stores::{HttpRequest, ID, KEY, Promised, Store, System, TOK
 pub(crate) use self::tests_key::{TEST_RUNNER, Tests};
 pub(crate) use self::time::Date;
 pub use self::time::parse_time;
-pub(crate) use self::validate::EMPTY_SNAPSHOT;
 pub(crate) use self::workloads::{Durable, Files, Operation, Workload};
 use crate::deployment::Deployment;
 

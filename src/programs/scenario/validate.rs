@@ -6,15 +6,12 @@ use std::time::Duration;
 use stormglass_kernel::runtime::Reference;
 use stormglass_kernel::settings::absolute;
 use stormglass_lab::__private::steps::Drawn;
-use stormglass_lab::__private::{Detail, Needs, Planned, StepKind};
+use stormglass_lab::__private::{Detail, EMPTY_SNAPSHOT, Needs, Planned, StepKind};
 use stormglass_lab::harness::search::failures::dashed;
 use stormglass_lab::harness::value::Span;
 
 use super::steps::{Numbered, waited};
 use super::{Program, Scenario, Sources};
-
-/// The name of the snapshot that each server has before its first start.
-pub(crate) const EMPTY_SNAPSHOT: &str = "empty";
 
 const MOST_HOSTS: usize = 100;
 const MOST_DISKS: usize = 32;
@@ -319,7 +316,7 @@ impl Scenario {
 
             match &act.detail {
                 Detail::SnapshotVolumes { name } => _ = taken.insert((target, name)),
-                Detail::RestoreVolumes { name: Some(name) } if name == EMPTY_SNAPSHOT && !self.is_on_kubernetes() => {}
+                Detail::RestoreVolumes { name: Some(name) } if name == EMPTY_SNAPSHOT => {}
                 Detail::RestoreVolumes { name: Some(name) } if !taken.contains(&(target, name)) => {
                     let advice = "add `snapshot_volumes` with the same target and name";
                     return Err(format!(

@@ -1,9 +1,9 @@
 //! The canary of a hunt: all servers lose all their data. Checks that do not notice that would notice no smaller loss.
 
+use stormglass_lab::__private::EMPTY_SNAPSHOT;
 use stormglass_lab::Sim;
 
 use super::Stage;
-use crate::scenario::EMPTY_SNAPSHOT;
 
 impl Stage {
     /// Keeps the servers' disks as a deployment has filled them. Call it before any time has passed.

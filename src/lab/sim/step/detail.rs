@@ -68,7 +68,7 @@ pub enum Detail {
     },
     /// Roll the target's volumes back: to the snapshot `name`, or after `for` to a snapshot that is taken now.
     RestoreVolumes {
-        /// The name of an earlier snapshot. Outside of Kubernetes, `empty` names the volumes before their first use.
+        /// The name of an earlier snapshot. `empty` names the volumes before their first use.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         name: Option<String>,
     },

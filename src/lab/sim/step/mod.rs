@@ -3,9 +3,11 @@
 //! | module | job |
 //! |---|---|
 //! | `detail` | the keys that only some kinds have |
+//! | `entries` | a written list, with several targets in a step and steps that end faults |
 //! | `written` | a step as files write it |
 
 mod detail;
+pub mod entries;
 pub(crate) mod written;
 
 use serde::{Deserialize, Serialize};
