@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_kernel::runtime::matches;
-use stormglass_lab::__private::Planned;
 use stormglass_lab::__private::driver::UsualFailure;
+use stormglass_lab::__private::{EMPTY_SNAPSHOT, Planned};
 use stormglass_lab::harness::value::Span;
 
 use crate::Scenario;
-use crate::scenario::{EMPTY_SNAPSHOT, RunKeys, System, TEST_RUNNER, read_steps};
+use crate::scenario::{RunKeys, System, TEST_RUNNER, read_steps};
 
 /// The failures of an assessment, each with what happens. The cheap ones come first.
 pub const ASSESSED: [(&str, &str); 13] = [
-    ("restart", "it stops in order, and starts again after 2 s"),
+    ("restart", "it has 2 s to stop in order, and then starts again"),
     ("reset", "its connections are reset"),
     ("refused", "its connections are reset, and it refuses new ones for 20 s"),
     ("silence", "nothing reaches it or comes from it for 20 s"),
@@ -193,7 +193,7 @@ impl Scenario {
         let on_hosts = |kind: &str, time: &str| each(kind, "target", targets, &json!({"for": time}));
         let kill = |time: &str| each("kill", "target", targets, &json!({"restart_after": time}));
         let silence = |time: &str| each("partition", "from", targets, &json!({"for": time}));
-        // A pattern would leave the connections of a caller's other pods open.
+        // A pattern names one pod, so on Kubernetes a fault of the links names no caller, and hits them all.
         let reset_ends = if self.is_on_kubernetes() { json!({}) } else { json!({"to": callers}) };
         let reset = || each("reset_connections", "from", targets, &reset_ends);
         let failing = |answers: &str, odds: &str, time: &str| {
@@ -201,11 +201,15 @@ impl Scenario {
         };
 
         let steps = match name {
-            CUT_ANSWERS | HTTP_429 | HTTP_503 | EMPTY_VOLUME | PRIMARY_CRASH if self.is_on_kubernetes() => {
+            CUT_ANSWERS | HTTP_429 | HTTP_503 | PRIMARY_CRASH if self.is_on_kubernetes() => {
                 return Err("it needs a compose file".into());
             }
             "restart" => vec![on_hosts("terminate", "2s")],
             "reset" => vec![reset()],
+            "refused" if self.is_on_kubernetes() => {
+                let refusal = json!({"direction": "in", "how": "refused", "for": time});
+                vec![each("connect_fails", "from", targets, &refusal), reset()]
+            }
             "refused" => {
                 let refusal = json!({"from": callers, "how": "refused", "for": time});
                 vec![each("connect_fails", "to", targets, &refusal), reset()]

@@ -97,18 +97,27 @@ impl Stage {
 
     /// The first pod that matches. `*` stands for any text, since the pods of a Deployment have random names.
     pub(super) fn pod_named(&self, pattern: &str) -> Option<String> {
-        self.cluster()?.names("pods").into_iter().find(|pod| matches(pattern, pod))
+        self.cluster()?.names("pods").into_iter().find(|pod| self.stands_for(pattern, pod))
+    }
+
+    /// The pattern of the Deployment `db` also matches the pods of `db-2`, and does not stand for them.
+    fn stands_for(&self, pattern: &str, pod: &str) -> bool {
+        let deployment = &self.scenario.deployment;
+        let set = deployment.services.iter().find(|(_, hosts)| hosts.iter().any(|host| host == pattern));
+        matches(pattern, pod) && set.is_none_or(|(name, _)| deployment.service_of(pod) == Some(name))
     }
 
     /// As [`Self::pod_named`], but a pod whose main container runs comes first. Of the replicas of an operator, the one
     /// that has last written to the API is the active one.
     pub(super) fn running_pod_named(&self, sim: &Sim, pattern: &str) -> Option<String> {
+        let is_nth = pattern.contains(NTH);
         let (pattern, index, writers) = match pattern.split_once(NTH) {
             Some((own, nth)) => (own, nth.parse().unwrap_or(0), Vec::new()),
             None => (pattern, 0, self.cluster().map(Cluster::activity).unwrap_or_default().writers),
         };
 
-        let is_running = |pod: &String| matches(pattern, pod) && self.incarnation(sim, pod).is_some();
+        let is_meant = |pod: &str| if is_nth { matches(pattern, pod) } else { self.stands_for(pattern, pod) };
+        let is_running = |pod: &String| is_meant(pod) && self.incarnation(sim, pod).is_some();
         let running = writers.into_iter().rev().chain(self.servers()).filter(is_running).nth(index);
         running.or_else(|| self.pod_named(pattern).filter(|_| index == 0))
     }

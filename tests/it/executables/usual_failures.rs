@@ -128,7 +128,7 @@ fn a_correct_application_recovers_from_each_failure() {
 fn a_broken_cell_names_its_cure_and_replays() {
     let place = shop("caches-address", &[&tests("visit")]);
     let told = place.exits(11, "assess s.yaml --only restart,move");
-    assert_has(&told, &["broken until web restarts", "run assessment/a/move-db.yaml"]);
+    assert_has(&told, &["move of db: broken until web restarts\n", "run assessment/a/move-db.yaml"]);
 
     place.exits(11, "run assessment/a/move-db.yaml");
     place.exits(0, "run assessment/a/restart-db.yaml");
@@ -246,7 +246,7 @@ fn an_empty_volume_has_lost_everything_and_that_is_no_violation() {
     // Without a volume, the data is on the container's own disk.
     let place = shop("", &[notes, &tests("visit")]);
     let compose = place.read("compose.yaml").replace("--dir /data", "--dir /tmp").replace("volumes: [data:/data]", "");
-    let told = place.with("compose.yaml", &compose).exits(0, "assess s.yaml --only restart,empty-volume");
+    let told = place.with("compose.yaml", &compose).exits(0, "assess s.yaml --only restart,empty-volume --quiet");
     let rows = Vec::from_iter(told.lines().filter(|line| line.ends_with(", data lost")));
     assert!(matches!(rows[..], [row] if row.contains("empty-volume")), "{told}");
 }
@@ -280,12 +280,33 @@ fn the_pods_of_an_application_are_assessed() {
         let place = Place::new(&format!("name: s\nmanifests: m.yaml\nfor: 5s\ndependencies: [db]\n{tests}{IMAGES}"))
             .with("m.yaml", &manifests)
             .with("tests/api.py", &include_str!("shop_tests.py").replace("localhost", "web"));
-        cells_of(&place.exits(code, "assess s.yaml --only reset,move,empty-volume,minutes-down --format json --quiet"))
+        cells_of(
+            &place.exits(code, "assess s.yaml --only refused,move,primary-crash,minutes-down --format json --quiet"),
+        )
     };
     let effects = |cells: &[Value]| Vec::from_iter(cells.iter().map(|cell| cell["effect"].clone()));
 
     assert_eq!(effects(&assessed("", 0)), ["recovered", "recovered", "not_run", "recovered"]);
     assert_eq!(effects(&assessed("caches-address", 11)), ["recovered", "failed", "not_run", "recovered"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn the_pattern_of_a_deployment_stands_for_no_pod_of_one_with_a_longer_name() {
+    let deployment = |name: &str| {
+        let labels = serde_json::json!({"app": name});
+        let pod = serde_json::json!({"containers": [{"name": "main", "image": "box", "args": ["sleep 999"]}]});
+        serde_json::json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+            "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}},
+        })
+    };
+
+    let manifests = format!("{}\n---\n{}", deployment("db"), deployment("db-0"));
+    let place = super::containers::pods("steps: [kill: {target: db-*, restart_after: 1s}]", &manifests);
+    place.exits(0, "run s.yaml --trace trace");
+
+    let trace = place.read("trace");
+    assert!(trace.contains("fault kill db-") && !trace.contains("fault kill db-0-"), "{trace}");
 }
 
 #[cfg_attr(feature = "all-tests", test)]
