@@ -8,6 +8,7 @@ use libc::{
 };
 
 pub(super) use stormglass_kernel::real::raw;
+use stormglass_lab::base::seed::mix;
 
 use super::thread::{self, GUARD};
 use super::{Cpu, Fatal, cpu, guest, hints, locks, spin, thread_pointer};
@@ -34,6 +35,8 @@ const FAULTS: [c_int; 3] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGFPE];
 /// Profilers use SIGPROF.
 const TICK: c_int = libc::SIGVTALRM;
 const SIGNAL_STACK: usize = 1 << 20;
+/// The nanoseconds that a reading of the time stamp counter takes.
+const COUNTER_STEP: u64 = 1000;
 
 pub(super) type Handler = unsafe extern "C" fn(c_int, *mut siginfo_t, *mut ucontext_t);
 
@@ -165,8 +168,11 @@ pub(super) unsafe extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, co
         // A counter of 1 GHz. This handler is on the shared signal stack, so the thread must not be switched here: a loop of readings
         // alone moves the counter a microsecond at a time.
         Some(cpu) => {
-            cpu.turn.update(|turn| super::Turn { clocks: turn.clocks.map(|clock| clock + 1000), ..turn });
-            cpu.turn.get().clocks[0]
+            cpu.turn.update(|turn| super::Turn { clocks: turn.clocks.map(|clock| clock + COUNTER_STEP), ..turn });
+
+            // A real counter never steps evenly, and the entropy source of aws-lc aborts if it does.
+            let now = cpu.turn.get().clocks[0];
+            now - mix(now) % COUNTER_STEP
         }
         None => {
             let _ = trap_rdtsc(false);

@@ -138,6 +138,13 @@ static void answer_cpuid(word *r) {
     r[REG_RAX] = a, r[REG_RBX] = b, r[REG_RCX] = c, r[REG_RDX] = d, r[REG_RIP] += 2;
 }
 
+// A real counter never steps evenly, and the entropy source of aws-lc aborts if it does. The noise is smaller than a step.
+static word with_noise(word time) {
+    word mixed = time * 0x9e3779b97f4a7c15;
+    mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
+    return time + (mixed >> 32) % READING_NS;
+}
+
 // Answers what needs no simulator.
 static int answer(int signal, const siginfo_t *info, word *r) {
     const unsigned char *code = (const unsigned char *)r[REG_RIP];
@@ -152,7 +159,7 @@ static int answer(int signal, const siginfo_t *info, word *r) {
     int rdtscp = code[1] == 1 && code[2] == 0xf9;
     if (code[1] != 0x31 && !rdtscp) return 0;
     if (r[REG_RIP] < LOADER_START || r[REG_RIP] >= LOADER_END) CHANNEL->program_has_read = 1;
-    word now = read_clock(0);
+    word now = with_noise(read_clock(0));
     r[REG_RAX] = (unsigned)now, r[REG_RDX] = now >> 32, r[REG_RIP] += 2 + rdtscp;
     if (rdtscp) r[REG_RCX] = 0;
     // A loop on the counter must let time pass: no signal has number 0.
