@@ -115,12 +115,30 @@ async fn succeeds(process: impl Future<Output = Exit>) -> Result<(), Exit> {
     Some(process.await).filter(|exit| *exit != Exit::Code(0)).map_or(Ok(()), Err)
 }
 
+/// How the process of a guest has ended.
+#[derive(Clone, Copy)]
+struct End {
+    exit: Exit,
+    is_after_sigterm: bool,
+}
+
+/// A server that returns by itself serves nobody, whatever its exit code is.
+async fn keeps_serving(process: impl Future<Output = End>) -> Result<(), String> {
+    match process.await {
+        End { exit: Exit::Code(0), is_after_sigterm: true } => Ok(()),
+        End { exit: exit @ Exit::Code(0), .. } => {
+            Err(format!("{exit}\n  a server must keep running; start a program that ends with `background`"))
+        }
+        End { exit, .. } => Err(exit.to_string()),
+    }
+}
+
 fn kernel(sim: &Sim) -> Rc<Kernel> {
     linked::install(sim.is_alone()).and_then(|()| Kernel::of(sim)).unwrap_or_else(|why| mistake(&why))
 }
 
 impl Guest {
-    /// No arguments, four CPUs, `/` as the working directory, and only `HOME` and `HOSTNAME` in the environment.
+    /// No arguments, four CPUs, `/` as the working directory, and an environment that is almost empty.
     pub fn new() -> Self {
         Self { settings: Settings::default(), name: None, may_panic: false }
     }
@@ -186,12 +204,12 @@ impl Guest {
         self
     }
 
-    /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an exit code other
-    /// than 0, fails the test unless the host [may crash](Sim::may_crash).
+    /// Adds a host that runs `main`, and runs it again with fresh statics after each restart. A panic in any thread, or an end that no
+    /// SIGTERM has asked for, fails the test unless the host [may crash](Sim::may_crash).
     pub fn server<T: Termination + 'static>(&self, sim: &Sim, name: &str, main: fn() -> T) {
         let kernel = kernel(sim);
         let guest = self.clone();
-        sim.host(name, move || succeeds(guest.start_on(kernel.clone(), main)));
+        sim.host(name, move || keeps_serving(guest.start_on(kernel.clone(), main)));
     }
 
     /// Runs `main` once in the background on the host `name`, which is added if needed. The test waits for it, and fails if it fails.
@@ -217,7 +235,7 @@ impl Guest {
             linked::visit(&mut || into.set(Some(json.clone())));
             0
         };
-        let exit = sim.run_on(name, linked::run(kernel(sim), self.clone(), Box::new(main)));
+        let End { exit, .. } = sim.run_on(name, linked::run(kernel(sim), self.clone(), Box::new(main)));
 
         match output.take() {
             Some(json) => notes::decode(&json),
@@ -237,10 +255,11 @@ impl Guest {
     /// For pods: `main` as a process of the host that polls this future, which gives how the process ended.
     #[doc(hidden)]
     pub fn start<T: Termination + 'static>(&self, sim: &Sim, main: fn() -> T) -> impl Future<Output = Exit> + use<T> {
-        self.start_on(kernel(sim), main)
+        let process = self.start_on(kernel(sim), main);
+        async { process.await.exit }
     }
 
-    fn start_on<T>(&self, kernel: Rc<Kernel>, main: fn() -> T) -> impl Future<Output = Exit> + use<T>
+    fn start_on<T>(&self, kernel: Rc<Kernel>, main: fn() -> T) -> impl Future<Output = End> + use<T>
     where
         T: Termination + 'static,
     {

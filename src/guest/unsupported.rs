@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use stormglass_kernel::linux::Kernel;
 
-use crate::{Exit, Guest};
+use crate::{End, Guest};
 
 pub fn install(_: bool) -> Result<(), String> {
     Err("guests need Linux 5.11 or later on x86-64, and a dynamically linked glibc".into())
@@ -16,6 +16,6 @@ pub fn visit(work: &mut dyn FnMut()) {
 
 pub fn report_mistake(_: &str) {}
 
-pub async fn run(_: Rc<Kernel>, _: Guest, _: Box<dyn FnOnce() -> u8>) -> Exit {
+pub async fn run(_: Rc<Kernel>, _: Guest, _: Box<dyn FnOnce() -> u8>) -> End {
     unreachable!("`install` has refused")
 }

@@ -3,8 +3,10 @@
 //! The statics are saved before any constructor runs. Each process starts from that copy and runs the constructors again, as after `execve`.
 //! Shared libraries, such as glibc, keep one copy for all.
 
+use std::arch::global_asm;
 use std::cell::{Cell, RefCell, UnsafeCell};
 use std::ffi::{CString, c_char, c_int, c_void};
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::ptr::{copy_nonoverlapping, null_mut};
 use std::sync::atomic::Ordering;
@@ -27,6 +29,33 @@ pub(super) fn statics() -> (*mut u8, usize) {
     // The compiler must not take this for a pointer to one byte.
     let start = std::hint::black_box(&raw mut __data_start);
     (start, &raw mut _end as usize - start as usize)
+}
+
+// Stable Rust has no weak symbols. Without `-C instrument-coverage`, both addresses are null.
+global_asm!(
+    ".weak __start___llvm_prf_cnts, __stop___llvm_prf_cnts",
+    ".pushsection .data.rel.ro.stormglass_counters, \"aw\"",
+    ".balign 8",
+    ".globl stormglass_counters",
+    "stormglass_counters:",
+    ".quad __start___llvm_prf_cnts, __stop___llvm_prf_cnts",
+    ".popsection",
+);
+
+unsafe extern "C" {
+    safe static stormglass_counters: [usize; 2];
+}
+
+/// Whether the program counts its coverage.
+pub fn has_counters() -> bool {
+    stormglass_counters[0] < stormglass_counters[1]
+}
+
+/// The parts of the statics of which each process has a copy, as offsets. All processes count their coverage together.
+fn private_parts() -> [Range<usize>; 2] {
+    let (start, len) = statics();
+    let [from, to] = stormglass_counters.map(|address| address.saturating_sub(start as usize).min(len));
+    [0..from, to..len]
 }
 
 /// What all images share.
@@ -70,6 +99,8 @@ unsafe extern "C" fn __libc_start_main(
             vdso: Cell::new(0),
             request: Cell::new(None),
             answer: Cell::new(0),
+            is_inspecting: Cell::new(false),
+            inspected: Cell::new(None),
             turn: Cell::new(Turn::default()),
             watchdog,
             hints: super::hints::Hints::default(),
@@ -149,19 +180,22 @@ impl Image {
 
     /// Swaps in this image or the world's.
     fn swap(&self, entering: bool) {
-        let (images, (at, len)) = (&cpu().images, statics());
+        let images = &cpu().images;
+        let (at, _) = statics();
         let (own, world) = (
             (self.statics.get().cast::<u8>(), &self.environment),
             (images.world.get().cast::<u8>(), &images.world_environment),
         );
         let (leaves, comes) = if entering { (world, own) } else { (own, world) };
         images.current.set(if entering { self } else { std::ptr::null() });
-        // SAFETY: all three have `len` bytes. By invariant 1 no other thread uses the statics. `environ` may be among them, so it is
+        // SAFETY: all three have the length of the statics. By invariant 1 no other thread uses the statics. `environ` may be among them, so it is
         // read before the copy and written after it.
         unsafe {
             leaves.1.set(environ);
-            copy_nonoverlapping(at, leaves.0, len);
-            copy_nonoverlapping(comes.0, at, len);
+            for part in private_parts() {
+                copy_nonoverlapping(at.add(part.start), leaves.0.add(part.start), part.len());
+                copy_nonoverlapping(comes.0.add(part.start), at.add(part.start), part.len());
+            }
             environ = comes.1.get();
         }
     }

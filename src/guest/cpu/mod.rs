@@ -44,8 +44,8 @@ use stormglass_kernel::real::{Arg, Ptr};
 use stormglass_lab::rt::escape;
 
 pub use self::hints::{Loop, find_hints};
-pub use self::image::{Image, Start};
-pub use self::thread::{Entry, Thread};
+pub use self::image::{Image, Start, has_counters};
+pub use self::thread::{Entry, Suspended, Thread};
 
 /// What a guest asks of its kernel.
 pub enum Request {
@@ -140,6 +140,9 @@ struct Cpu {
     vdso: Cell<usize>,
     request: Cell<Option<Request>>,
     answer: Cell<i64>,
+    /// Whether a thread is resumed only to give its backtrace, and that backtrace.
+    is_inspecting: Cell<bool>,
+    inspected: Cell<Option<Backtrace>>,
     turn: Cell<Turn>,
     watchdog: spin::Watchdog,
     hints: hints::Hints,
@@ -190,10 +193,23 @@ impl Cpu {
     /// From a guest thread: hands a request to its kernel, and waits for the answer.
     fn ask(&self, request: Request) -> i64 {
         self.request.set(Some(request));
-        // SAFETY: `resume` has saved the world's context, and keeps this thread's in place until the switch back.
-        unsafe { thread::switch(self.running.get().0, self.world.as_ptr()) };
+        loop {
+            // SAFETY: the world has saved its context, and keeps this thread's in place until the switch back.
+            unsafe { thread::switch(self.running.get().0, self.world.as_ptr()) };
+            if !self.is_inspecting.get() {
+                break;
+            }
+            self.inspect();
+        }
         locks::begin(self);
         self.answer.get()
+    }
+
+    /// It is a function of its own, so that the backtrace takes no room in each frame of [`Self::ask`].
+    #[cold]
+    #[inline(never)]
+    fn inspect(&self) {
+        self.inspected.set(Some(self.backtrace()));
     }
 
     /// From a guest thread: its backtrace. It is allocated by glibc, so that the guests' heap is the same with and without it.

@@ -1,10 +1,12 @@
 //! Guest threads: glibc prepares each as for a real thread, and its `clone` is caught and never made.
 
 use std::arch::naked_asm;
-use std::cell::RefCell;
+use std::backtrace::Backtrace;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
+use std::rc::{Rc, Weak};
 
 use stormglass_kernel::real::{Ptr, suggest};
 
@@ -116,7 +118,7 @@ pub(super) struct Stacks {
     free: RefCell<BTreeMap<usize, Vec<usize>>>,
     /// Of killed threads, oldest first.
     killed: RefCell<VecDeque<(usize, usize)>>,
-    pub cloned: std::cell::Cell<Option<Clone>>,
+    pub cloned: Cell<Option<Clone>>,
 }
 
 impl Stacks {
@@ -138,10 +140,47 @@ impl Stacks {
     }
 }
 
+/// What is needed to switch to a thread.
+pub struct Suspended {
+    context: Cell<Context>,
+    lowest_address: usize,
+    is_in_call: Cell<bool>,
+}
+
+impl Suspended {
+    /// Runs the thread until it switches back. The statics of its process must be in place.
+    fn enter(&self) {
+        let cpu = cpu();
+        cpu.running.set((self.context.as_ptr(), self.lowest_address));
+
+        // SAFETY: the context is as `Thread::new` or the last `switch` left it, and its stack lives as long as this
+        // value. Nothing else runs on this thread until the guest switches back.
+        unsafe {
+            cpu.guest.as_ptr().write_volatile(self.context.get().thread);
+            cpu.selector.as_ptr().write_volatile(1);
+            switch(cpu.world.as_ptr(), self.context.as_ptr());
+            cpu.selector.as_ptr().write_volatile(0);
+            cpu.guest.as_ptr().write_volatile(0);
+        }
+    }
+
+    /// None unless the thread waits in a system call. It runs none of the guest's code.
+    pub fn backtrace(&self) -> Option<Backtrace> {
+        if !self.is_in_call.get() {
+            return None;
+        }
+
+        cpu().is_inspecting.set(true);
+        self.enter();
+        cpu().is_inspecting.set(false);
+        cpu().inspected.take()
+    }
+}
+
 /// A guest thread. Dropping it frees its stack and runs none of its destructors.
 pub struct Thread {
-    /// Boxed, so that it stays in place while the thread runs.
-    context: Box<Context>,
+    /// It stays in place while the thread runs.
+    suspended: Rc<Suspended>,
     /// Lowest address and size.
     stack: (usize, usize),
     /// The word that Linux clears when the thread ends.
@@ -179,35 +218,35 @@ impl Thread {
             top.sub(9).write(FLOAT_CONTROL);
             (id_word as *mut u32).write(id);
         }
-        let context = Box::new(Context { stack: top.wrapping_sub(9) as usize, thread });
-        Some(Self { context, stack: (lowest, size), exit_word, joined: false })
+        let context = Cell::new(Context { stack: top.wrapping_sub(9) as usize, thread });
+        let suspended = Rc::new(Suspended { context, lowest_address: lowest, is_in_call: Cell::new(false) });
+        Some(Self { suspended, stack: (lowest, size), exit_word, joined: false })
     }
 
     /// Its `pthread_t`.
     pub fn handle(&self) -> usize {
-        self.context.thread
+        self.suspended.context.get().thread
+    }
+
+    pub fn suspended(&self) -> Weak<Suspended> {
+        Rc::downgrade(&self.suspended)
     }
 
     /// Answers the thread's last request, and runs it to its next. The statics of its process must be in place.
     pub fn resume(&mut self, answer: i64, turn: &mut Turn) -> Request {
-        let (cpu, context) = (cpu(), &raw mut *self.context);
+        let cpu = cpu();
         cpu.answer.set(answer);
         cpu.turn.set(*turn);
         cpu.watchdog.begin_turn(turn.ticks);
         if turn.hints > 0 {
             cpu.hints.arm(true);
         }
-        cpu.running.set((context, self.stack.0));
-        // SAFETY: the context is as `new` or the last `switch` left it. Nothing else runs on this thread until the guest switches back.
-        unsafe {
-            cpu.guest.as_ptr().write_volatile((*context).thread);
-            cpu.selector.as_ptr().write_volatile(1);
-            switch(cpu.world.as_ptr(), context);
-            cpu.selector.as_ptr().write_volatile(0);
-            cpu.guest.as_ptr().write_volatile(0);
-        }
+        self.suspended.enter();
         *turn = Turn { ticks: cpu.watchdog.ticks.get(), ..cpu.turn.get() };
-        cpu.request.take().unwrap_or(Request::Preempt)
+
+        let request = cpu.request.take().unwrap_or(Request::Preempt);
+        self.suspended.is_in_call.set(matches!(request, Request::Call { number, .. } if number != libc::SYS_exit));
+        request
     }
 
     /// Marks the thread as ended, as Linux does. Returns the futex to wake.
@@ -225,6 +264,7 @@ impl Thread {
 
 impl Drop for Thread {
     fn drop(&mut self) {
+        self.suspended.is_in_call.set(false);
         let join = next!(pthread_tryjoin_np: fn(usize, *mut *mut c_void) -> i32);
         // SAFETY: the word is in the control block. It is 0 once the thread has exited.
         let killed = !self.joined && unsafe { *(self.exit_word as *const u32) } != 0;

@@ -1,5 +1,6 @@
 //! Linked guests: Rust functions of the test's own binary as processes of the simulated kernel.
 
+mod backtraces;
 mod signal;
 mod spinning;
 mod threads;
@@ -11,12 +12,17 @@ use std::rc::{Rc, Weak};
 
 use stormglass_kernel::linux::{Body, Kernel, Process, Program};
 
-use crate::cpu::{Image, Start};
+use crate::cpu::{Image, Start, has_counters};
 pub use crate::cpu::{install, report_mistake, visit};
-use crate::{Exit, Guest};
+use crate::{End, Exit, Guest};
 
 /// The stack of the first thread, as `ulimit -s` usually has it.
 const MAIN_STACK: usize = 8 << 20;
+
+/// No kernel can trap `rdrand` and `rdseed`. This variable hides them from aws-lc, BoringSSL and OpenSSL.
+const NO_HARDWARE_RANDOMNESS: (&str, &str) = ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000");
+/// The test's process writes the counters of coverage, also those of its guests.
+const NO_PROFILE: (&str, &str) = ("LLVM_PROFILE_FILE", "/dev/null");
 
 pub struct Linked {
     process: Rc<Process>,
@@ -58,8 +64,12 @@ impl Body for Handle {
 }
 
 /// Runs `main` as a process, within the calling task's process of the world.
-pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>) -> Exit {
-    let Guest { settings, name, may_panic } = guest;
+pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>) -> End {
+    let Guest { mut settings, name, may_panic } = guest;
+    for (name, value) in [NO_HARDWARE_RANDOMNESS].into_iter().chain(has_counters().then_some(NO_PROFILE)) {
+        settings.environment.entry(name.into()).or_insert_with(|| value.into());
+    }
+
     let stream = |name: &str| kernel.world.stream(name);
     let linked = Rc::new_cyclic(|this| Linked {
         process: Rc::new(Process::new(kernel.clone(), Rc::new(settings), stream, Handle(this.clone()))),
@@ -70,8 +80,12 @@ pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>
         measured: Cell::new(None),
         image: Image::new(),
     });
+    let own = Rc::downgrade(&linked);
+    kernel.reporter.list_threads(move || own.upgrade().map(|own| own.places()).unwrap_or_default());
+
     linked.start(name, main);
-    linked.wait().await
+    let exit = linked.wait().await;
+    End { exit, is_after_sigterm: linked.signals.has_got_sigterm.get() }
 }
 
 impl Linked {

@@ -25,6 +25,7 @@ pub struct Actions {
     /// The kernel's `struct sigaction`, which begins with the handler.
     actions: RefCell<BTreeMap<i32, [Arg; 4]>>,
     listens: Cell<bool>,
+    pub has_got_sigterm: Cell<bool>,
 }
 
 impl Linked {
@@ -62,6 +63,10 @@ impl Linked {
     }
 
     fn deliver(self: &Rc<Self>, signal: i32) -> Result<()> {
+        if signal == libc::SIGTERM {
+            self.signals.has_got_sigterm.set(true);
+        }
+
         let handler = self.signals.actions.borrow().get(&signal).map_or(Arg::ZERO, |action| action[0]);
         match handler.size() {
             libc::SIG_DFL if !IGNORED.contains(&signal) => self.end(Exit::Signal(signal)),

@@ -6,29 +6,28 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::task::Poll;
 
 use stormglass_kernel::linux::{Errno, Result, require};
 use stormglass_kernel::real::{self, Arg};
 use stormglass_lab::base::TaskId;
 use stormglass_lab::rt::backend::Engine;
-use stormglass_lab::rt::escape;
 
 use super::Linked;
+use super::backtraces::frames;
 use super::spinning::Spinner;
 use crate::Exit;
-use crate::cpu::{self, Entry, Fatal, Request, Thread, Turn};
+use crate::cpu::{self, Entry, Fatal, Request, Suspended, Thread, Turn};
 
 /// A thread is preempted after at most so many allocations, so that time passes.
 const LONGEST_TURN: u32 = 100_000;
-/// Frames that a backtrace shows.
-const FRAMES: usize = 30;
 
 enum State {
     Running {
         task: Option<TaskId>,
         detached: bool,
+        suspended: Weak<Suspended>,
     },
     /// It waits to be joined.
     Ended(Thread),
@@ -41,6 +40,19 @@ pub struct Threads(RefCell<BTreeMap<usize, State>>);
 impl Threads {
     pub fn running(&self) -> usize {
         self.0.borrow().values().filter(|state| matches!(state, State::Running { .. })).count()
+    }
+
+    /// Of the threads that wait in a system call, the oldest first. The statics of their process must be in place.
+    pub fn backtraces(&self) -> Vec<Backtrace> {
+        let mut waiting = Vec::new();
+        for state in self.0.borrow().values() {
+            if let State::Running { task: Some(task), suspended, .. } = state {
+                waiting.extend(suspended.upgrade().map(|thread| (task.0, thread)));
+            }
+        }
+
+        waiting.sort_by_key(|(task, _)| *task);
+        waiting.iter().filter_map(|(_, thread)| thread.backtrace()).collect()
     }
 
     pub fn abort_all(&self, engine: &dyn Engine) {
@@ -87,6 +99,7 @@ impl Linked {
         }
         let thread = Thread::new(entry, stack, id).ok_or(Errno(libc::EAGAIN))?;
         let (handle, process) = (thread.handle(), self.clone());
+        let suspended = thread.suspended();
         let task = real::spawn(&*self.kernel.world, "thread", async move {
             let mut serve = pin!(process.serve(thread, id));
             poll_fn(|cx| {
@@ -100,7 +113,7 @@ impl Linked {
             })
             .await;
         });
-        self.threads.0.borrow_mut().insert(handle, State::Running { task, detached });
+        self.threads.0.borrow_mut().insert(handle, State::Running { task, detached, suspended });
         Ok(handle)
     }
 
@@ -270,12 +283,4 @@ impl Linked {
         self.image.leave(|| stormglass_lab::sim::say(&frames));
         self.end(Exit::Signal(signal));
     }
-}
-
-/// The guest's innermost frames, each on one line.
-fn frames(backtrace: &Backtrace) -> String {
-    let text = escape::unwatched(|| backtrace.to_string()).replace("\n             at ", " at ");
-    let noise = ["stormglass_guest::", "<unknown>", "core::ops::function", "std::panicking", "core::bool", "__rust_"];
-    let own = |line: &&str| !noise.iter().any(|noise| line.contains(noise));
-    text.lines().filter(own).take(FRAMES).collect::<Vec<_>>().join("\n")
 }

@@ -69,7 +69,7 @@ struct Findings {
     watching: bool,
     /// Whether processes yield as for a moment all the time, so that a moment's start does not change the run.
     keeps_watching: bool,
-    threads: Option<Box<dyn Fn() -> Vec<String>>>,
+    threads: Vec<Rc<dyn Fn() -> Vec<String>>>,
     at_finish: Vec<AtFinish>,
     counts: BTreeMap<String, u64>,
     machine: Machine,
@@ -198,9 +198,9 @@ impl Reporter {
         self.0.borrow_mut().warnings.insert(masked(&what).into_owned());
     }
 
-    /// Sets what lists the threads of guests in the report of a deadlock.
+    /// Adds what lists the threads of guests in the report of a deadlock.
     pub fn list_threads(&self, lines: impl Fn() -> Vec<String> + 'static) {
-        self.0.borrow_mut().threads = Some(Box::new(lines));
+        self.0.borrow_mut().threads.push(Rc::new(lines));
     }
 
     /// Adds a check for when all clients have ended.
@@ -303,7 +303,9 @@ impl Reporter {
     }
 
     pub(super) fn threads(&self) -> Vec<String> {
-        self.0.borrow().threads.iter().flat_map(|lines| lines()).collect()
+        // The places of a guest's threads say more than the kernel's list of names, which was added first.
+        let lists = self.0.borrow().threads.clone();
+        lists.iter().rev().flat_map(|lines| lines()).collect()
     }
 
     pub(crate) fn take_warnings(&self) -> BTreeSet<String> {

@@ -201,3 +201,34 @@ fn an_update_across_two_holds_of_a_spin_lock_is_lost() {
 
     seeds(0..200).shrink_for(Duration::ZERO).catch_failure("an update is lost", |sim| guest::call(sim, deposit, ()));
 }
+
+static INDEX: std::sync::Mutex<()> = std::sync::Mutex::new(());
+static JOURNAL: std::sync::Mutex<()> = std::sync::Mutex::new(());
+static BOTH_HOLD_ONE: std::sync::Barrier = std::sync::Barrier::new(2);
+
+#[inline(never)]
+fn compact() {
+    let _index = INDEX.lock();
+    BOTH_HOLD_ONE.wait();
+    let _journal = JOURNAL.lock();
+}
+
+#[inline(never)]
+fn append() {
+    let _journal = JOURNAL.lock();
+    BOTH_HOLD_ONE.wait();
+    let _index = INDEX.lock();
+}
+
+#[test]
+fn a_deadlock_names_the_place_of_each_thread() {
+    crate::fails_with(
+        &["deadlock", "`store` waits in it::locks::compact", "`store` waits in it::locks::append"],
+        |sim| {
+            stormglass_guest::background(sim, "store", || {
+                std::thread::spawn(compact);
+                append();
+            });
+        },
+    );
+}

@@ -96,6 +96,7 @@ fn a_host_that_may_crash_comes_back() {
         guest::server(sim, "app", || {
             println!("up");
             assert!(guest_has_run_before(), "the first start");
+            std::thread::park();
         });
         sim.may_crash("app");
         sim.run_for(5 * SEC);

@@ -34,7 +34,8 @@ fn a_process_has_its_arguments_environment_and_files() {
             },
             (),
         );
-        assert_eq!(seen, r#"["web", "--port", "7 0"] ["HOME=/root", "HOSTNAME=web", "MODE=a=b", "LATER=1"] x = 1 3"#);
+        let variables = r#""HOME=/root", "HOSTNAME=web", "MODE=a=b", "OPENSSL_ia32cap=~0x4000000000000000:~0x40000""#;
+        assert_eq!(seen, format!(r#"["web", "--port", "7 0"] [{variables}, "LATER=1"] x = 1 3"#));
         assert!(std::env::var("LATER").is_err() && guest::call(sim, |()| std::env::var("LATER").is_err(), ()));
     });
 }
