@@ -217,6 +217,7 @@ impl Sim {
 
     /// As [`Self::full_storm`], without the kinds of these names, such as `"clock_jump"` or `"power_loss"`.
     pub fn full_storm_without(&self, names: &[&str], lasts: Duration) {
+        self.storms.borrow_mut().left_out = names.iter().map(ToString::to_string).collect();
         self.storm_on_hosts(&Self::kinds_without(&KINDS.map(|(_, name)| name), names), lasts, true);
     }
 

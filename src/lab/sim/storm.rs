@@ -1,5 +1,6 @@
 //! A test's storms: the harness's generator draws them as a plan, or a plan file gives them.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use super::Sim;
 use super::course::{Carrier, Course, Resolver, StepResult, end_within};
 use super::dependencies::Restarts;
 use super::enumerated::Enumerated;
+use super::replicas::{self, Timed};
 use super::shapes::{Cast, Role, Shapes};
 use super::step::{Act, Damage, Detail, Moment, Planned};
 use super::styles::{Drawing, SLOW_CPU};
@@ -69,6 +71,14 @@ pub(crate) struct Storms {
     pub dependencies: Option<Spared>,
     /// The kinds that the user has ruled out. No fault of a dependency is replaced by one of them.
     pub unwanted_kinds: Vec<String>,
+    /// The kinds that the storm which begins now leaves out.
+    pub left_out: Vec<String>,
+    /// Whether the next full storm may take the disk of one server.
+    pub loses_disk: bool,
+    /// Whether the test has asked for that, so that some seed must show it.
+    pub must_lose_disk: bool,
+    /// The places of the steps that the test has written itself.
+    pub own_places: BTreeSet<usize>,
     /// Tells the servers that may exit while a fault holds one of their peers down. Without it, all may.
     pub may_exit_after_peer: Option<Spared>,
     /// The steps of the storms so far. Those that have struck name the hosts that they hit.
@@ -127,6 +137,8 @@ impl Sim {
 
         let servers = cast.as_ref().map(|cast| cast.servers.clone());
         let exposed = cast.as_ref().map(|cast| cast.exposed.clone()).unwrap_or_default();
+        let left_out = std::mem::take(&mut storms.left_out);
+        let loses_disk = cast.is_some() && !on_pods && std::mem::take(&mut storms.loses_disk);
         let written;
         let mut aimed_again = BTreeSet::new();
         if let Some(plan) = &storms.replay {
@@ -178,10 +190,19 @@ impl Sim {
                 commands: &storms.commands,
             };
 
+            let mut faults = varied(&generator, &drawing, &storms.variation, self.now() - first_began + opening);
+
+            // The usual failures of an application's dependencies have a refusal already.
+            let has_replicas = !on_pods && exposed.len() > 1 && storms.dependencies.is_none();
+            if has_replicas && storms.faults_per_minute.is_none() && replicas::may_refuse(&kinds, &left_out) {
+                replicas::refuse_some(&mut faults, &mut seed.stream("refusals", 0));
+            }
+            if loses_disk {
+                faults.extend(replicas::lose_disk(&exposed, lasting, &mut seed.stream("lost disk", 0)));
+            }
+
             let mut restarts = Restarts::new(&storms, &exposed, seed.stream("restarts", 0));
-            for (mut step, keeps_targets) in
-                plan(generator, &drawing, &storms.variation, self.now() - first_began + opening)
-            {
+            for (mut step, keeps_targets) in plan(faults, lasting) {
                 if let Planned::Act(act) = &mut step {
                     restarts.redirect(&storms, act);
                     if !storms.spare_dependency(act, on_pods) {
@@ -222,29 +243,30 @@ impl Sim {
             self.reporter.keep_watching();
         }
         drop(storms);
-        let course = Rc::new(Course { aim, carrier, on_pods, ends: self.now() + lasts, end, aimed_again });
+        let ends = self.now() + lasts;
+        let course = Rc::new(Course { aim, carrier, on_pods, ends, end, aimed_again, last_step_at: Cell::new(None) });
         self.begin_enumerated(&course, first, kinds, servers);
         self.schedule(&course, first);
     }
 }
 
-/// The steps of a storm that begins at the plan time `before`, each with whether it keeps its targets. Every fault ends within the storm.
-fn plan(
-    generator: Generator<'_>,
-    faults: &Drawing<'_>,
-    variation: &[Branch],
-    before: Duration,
-) -> Vec<(Planned, bool)> {
-    let mut timed = faults.draw(&generator);
+/// The faults of a storm that begins at the plan time `before`.
+fn varied(generator: &Generator<'_>, faults: &Drawing<'_>, variation: &[Branch], before: Duration) -> Timed {
+    let mut timed = faults.draw(generator);
     // These plans have no triggers: the fault comes at the first whole millisecond after its event.
     let later = |branch: &Branch| Branch { at: Span(branch.at.0 + Duration::from_millis(1)), ..branch.clone() };
     generator.vary(&mut timed, &variation.iter().map(later).collect::<Vec<_>>(), before, faults);
+    timed
+}
+
+/// The steps of a storm, each with whether it keeps its targets. Every fault ends within the storm.
+fn plan(mut timed: Timed, lasting: Duration) -> Vec<(Planned, bool)> {
     timed.sort_by_key(|(at, _)| *at);
 
     let mut steps = Vec::new();
     for (at, episode) in timed {
         for mut act in episode.acts {
-            end_within(&mut act, Duration::from_millis(generator.lasting.saturating_sub(at).as_millis() as u64));
+            end_within(&mut act, Duration::from_millis(lasting.saturating_sub(at).as_millis() as u64));
             steps.push((at, (Planned::Act(act), episode.keeps_targets)));
         }
     }

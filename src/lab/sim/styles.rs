@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use super::at_disk_call::draw_calls;
+use super::replicas::Timed;
 use super::shapes::{Episode, Shapes};
 use super::step::{Act, Detail, DiskCall};
 use crate::base::Stream;
@@ -28,8 +29,6 @@ const SPARSE_PER_SERIES: u64 = 2;
 const DENSE_PER_SERIES: u64 = 4;
 /// How many crashes a series has.
 const SERIES_LENGTH: std::ops::RangeInclusive<u64> = 8..=32;
-
-type Timed = Vec<(Duration, Episode)>;
 
 /// Draws the faults of a storm.
 pub(super) struct Drawing<'a> {
