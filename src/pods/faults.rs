@@ -44,6 +44,11 @@ const KINDS: [(Kind, &str); 9] = [
 ];
 
 impl<'s> Cluster<'s> {
+    /// As [`Sim::steps`](crate::Sim::steps), with the steps of Kubernetes too, such as `taint` and `delete_pod`.
+    pub fn steps(&self, steps: &str) {
+        self.sim.steps_with(steps, Some(self.inner.carrier()));
+    }
+
     /// Starts a storm on the nodes and the pods. All faults end within `lasts`; pods may still move then. This call does not advance time.
     ///
     /// It draws the kinds of [`Kind`] but restores, and `clock_jump`, `disk_error`, `disk_full`, `disk_stall`, `reset_connections` and

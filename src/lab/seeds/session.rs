@@ -196,6 +196,7 @@ impl Session {
         let world = &sim.lab().world;
         let mut storms = sim.storms.take();
         let survey = sim.take_survey(&mut storms);
+        sim.take_own_steps(&mut storms);
         let (notes, (cuts, needed_cut)) = (markers::with(std::mem::take).unwrap_or_default(), sim.reporter.cuts());
         let message = panic.map(|panic| message(&**panic));
         let mut failure = message.as_deref().map(|message| sim.take_failure(message));
@@ -286,10 +287,12 @@ fn message(panic: &(dyn Any + Send)) -> String {
 
 fn listen(sim: &Sim, show: impl Fn(String) + 'static) {
     let names = sim.names();
+    let roles = sim.roles.clone();
     let listener = move |event: &Event| {
         let names = names.borrow();
         let host = event.host.and_then(|host| names.get(host.0 as usize)).map_or("", String::as_str);
         signature::observe(host, &event.kind);
+        roles.observe(event);
         let text = match &event.kind {
             Kind::Boot(_, name) if name == TEST || name == COMMAND => return,
             Kind::Boot(_, name) => format!("starts {name}"),

@@ -1,6 +1,7 @@
 //! The course of a storm: its steps come at their times and moments, and each goes to the part of the system that
 //! carries it out.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
@@ -48,6 +49,8 @@ pub(super) struct Course {
     pub end: usize,
     /// The places of the steps whose targets may be picked again at injection.
     pub aimed_again: BTreeSet<usize>,
+    /// It is known once the plan waits for no further moment.
+    pub last_step_at: Cell<Option<Duration>>,
 }
 
 /// Shortens a fault to the time that is left.
@@ -87,6 +90,7 @@ impl Sim {
                 Planned::Act(act) => self.after(at, move |sim| sim.strike(&course, index, act)),
             }
         }
+        course.last_step_at.set(Some(self.now() + at));
     }
 
     /// Notes why a step has not done what it says.
@@ -141,7 +145,8 @@ impl Sim {
             self.storms.borrow().spare_dependency(&mut act, course.on_pods);
             self.storms.borrow_mut().steps[index] = Planned::Act(act.clone());
         }
-        self.storms.borrow_mut().tally.due += 1;
+        let is_of_storm = !self.storms.borrow().own_places.contains(&index);
+        self.storms.borrow_mut().tally.due += u64::from(is_of_storm);
         self.probe(&act);
 
         // The plan keeps a role or a pattern, so that a smaller plan aims at the same.
@@ -160,9 +165,12 @@ impl Sim {
     }
 
     fn resolve<'a>(&self, names: impl Iterator<Item = &'a mut String>) -> Result<(), String> {
-        let Some(resolver) = self.storms.borrow().resolver.clone() else { return Ok(()) };
+        let resolver = self.storms.borrow().resolver.clone();
         for name in names {
-            *name = resolver(self, name)?;
+            *name = match &resolver {
+                Some(resolver) => resolver(self, name)?,
+                None => self.host_of_role(name)?,
+            };
         }
         Ok(())
     }
@@ -187,7 +195,7 @@ impl Sim {
         let name = act.kind.name;
         match act.kind.needs {
             Needs::Hosts => {}
-            Needs::Servers if self.storms.borrow().stage.is_some() => {}
+            Needs::Servers if !matches!(act.detail, Detail::UpgradeImage { .. }) => {}
             Needs::Files | Needs::Servers => mistake(&format!("`{name}` needs a scenario of executables")),
             Needs::ControlPlane => mistake(&format!("`{name}` needs a scenario with `control_plane`")),
             Needs::Cluster => {
@@ -256,6 +264,7 @@ impl Sim {
             ends: self.now() + super::PATIENCE,
             end: 0,
             aimed_again: BTreeSet::new(),
+            last_step_at: Cell::new(None),
         };
 
         let index = self.storms.borrow_mut().add(Planned::Act(act.clone()), self.now());

@@ -156,6 +156,12 @@ impl Covered {
         self.claims.entry(sentence.into()).or_default().goes_without_saying = true;
     }
 
+    /// As [`Self::require`], but what this run has shown before stays shown.
+    pub(super) fn require_once(&mut self, sentence: &str, is_shown: bool, lack: Lack) {
+        let was_shown = self.claims.get(sentence).is_some_and(|claim| claim.shown > 0);
+        self.require(sentence, is_shown || was_shown, lack);
+    }
+
     /// Lets the run pass without this evidence.
     pub fn waive(&mut self, sentence: &str) {
         if let Some(lack) = self.claims.get_mut(sentence).and_then(|claim| claim.lack.as_mut()) {

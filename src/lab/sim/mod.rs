@@ -13,6 +13,7 @@ mod disks;
 mod draw;
 pub(crate) mod effects;
 pub(crate) mod enumerated;
+mod evidence;
 pub(crate) mod excuse;
 mod failing;
 pub(crate) mod failure;
@@ -21,10 +22,13 @@ pub(crate) mod gaps;
 mod here;
 pub(crate) mod machine;
 mod moment;
+mod own_steps;
 pub(crate) mod past;
 pub(crate) mod pod_storm;
 pub(crate) mod process_end;
 mod program;
+mod replicas;
+mod roles;
 pub(crate) mod shapes;
 pub(crate) mod signature;
 pub(crate) mod staging;
@@ -140,7 +144,7 @@ pub struct Sim {
     seed: Seed,
     distance: RefCell<Stream>,
     /// How often the shortest latency may double.
-    farthest: u64,
+    farthest: Cell<u64>,
     hosts: RefCell<BTreeMap<String, Host>>,
     /// The addresses that are given out or reserved, by host.
     addresses: RefCell<BTreeMap<String, Ipv4Addr>>,
@@ -167,6 +171,7 @@ pub struct Sim {
     /// By process: the freezes that hold it.
     freezes: RefCell<BTreeMap<ProcessId, u32>>,
     pub(crate) storms: RefCell<storm::Storms>,
+    pub(crate) roles: roles::Roles,
     /// The faults, for the report.
     pub(crate) timeline: Timeline,
     /// The failure that ends the test.
@@ -204,7 +209,7 @@ impl Sim {
             lab,
             seed,
             distance: RefCell::new(distance),
-            farthest,
+            farthest: Cell::new(farthest),
             hosts: RefCell::default(),
             addresses: RefCell::default(),
             clients: RefCell::default(),
@@ -224,6 +229,7 @@ impl Sim {
             known: RefCell::default(),
             freezes: RefCell::default(),
             storms: RefCell::default(),
+            roles: roles::Roles::default(),
             timeline: Timeline::default(),
             failure: RefCell::default(),
             errors: Errors::default(),
@@ -385,7 +391,7 @@ impl Sim {
     /// As [`Self::run_for`], but it stops after the first line of the trace that one of `lines` matches. Returns which.
     #[doc(hidden)]
     pub fn run_until_line(&self, time: Duration, lines: &[Awaited]) -> Option<usize> {
-        self.go_until_line(self.lab.now() + time, None, lines)
+        self.go_until_line(self.lab.now() + time, None, lines, &|| false)
     }
 
     /// Schedules `act` to run after `time`.
@@ -415,7 +421,7 @@ impl Sim {
         }
         let mut distance = self.distance.borrow_mut();
         for other in self.hosts.borrow().values() {
-            let min = LATENCY * (1 << distance.range(0..=self.farthest));
+            let min = LATENCY * (1 << distance.range(0..=self.farthest.get()));
             let rule =
                 LinkRule { latency: Latency::Exponential { min, mean: min, max: 20 * min }, ..LinkRule::default() };
             [(id, other.id), (other.id, id)]
@@ -497,10 +503,16 @@ impl Sim {
 
     /// Lets time pass until then, or until a process has ended.
     fn go(&self, until: SimTime, awaited: Option<(&str, ProcessId)>) {
-        self.go_until_line(until, awaited, &[]);
+        self.go_until_line(until, awaited, &[], &|| false);
     }
 
-    fn go_until_line(&self, until: SimTime, awaited: Option<(&str, ProcessId)>, lines: &[Awaited]) -> Option<usize> {
+    fn go_until_line(
+        &self,
+        until: SimTime,
+        awaited: Option<(&str, ProcessId)>,
+        lines: &[Awaited],
+        is_done: &dyn Fn() -> bool,
+    ) -> Option<usize> {
         let world = &self.lab.world;
         let over = || awaited.is_some_and(|(_, process)| !world.running(process));
         loop {
@@ -508,7 +520,7 @@ impl Sim {
             let due = self.plan.borrow().keys().next().map(|(at, _)| *at);
             // All that is due by then belongs to the time that passes.
             let reached = || world.world_now() >= until && due.is_none_or(|due| due > until);
-            if over() || (awaited.is_none() && reached()) {
+            if over() || is_done() || (awaited.is_none() && reached()) {
                 return None;
             }
             let exit = awaited.map(|(_, process)| Awaited { says: format!("exit {process} "), hosts: None });

@@ -20,7 +20,8 @@ fn the_settings_of_seeds() {
     let _: fn(std::ops::Range<u64>) -> Seeds = lab::seeds;
     let _: fn(std::ops::Range<u64>) -> Seeds = guest::seeds;
     let _: [fn(Seeds, Duration) -> Seeds; 3] = [Seeds::hunt_for, Seeds::timeout, Seeds::shrink_for];
-    let _: [fn(Seeds, PathBuf) -> Seeds; 2] = [Seeds::corpus, Seeds::failures];
+    let _: [fn(Seeds, PathBuf) -> Seeds; 3] = [Seeds::corpus, Seeds::failures, Seeds::plans];
+    let _: fn(Seeds, &str) -> Seeds = Seeds::known;
     let _: [fn(Seeds, &'static str) -> Seeds; 3] = [Seeds::corpus, Seeds::failures, Seeds::must_reach];
     let _: fn(Seeds) -> Seeds = Seeds::enumerate;
 }
@@ -46,7 +47,10 @@ fn storms_and_faults() {
 #[test]
 fn the_settings_of_a_simulation() {
     let _: fn(&Sim, &str) = Sim::may_crash;
-    let _: fn(&Sim) = Sim::allow_real_io;
+    let _: [fn(&Sim); 2] = [Sim::allow_real_io, Sim::must_survive_disk_loss];
+    let _: fn(&Sim, &str) = Sim::steps;
+    let _: fn(&Sim, &str, &str) = Sim::role;
+    let _: fn(&Sim, &str) -> Option<String> = Sim::holder;
     let _: fn(&Sim, &str, &str) = Sim::add_disk;
 }
 
@@ -106,7 +110,10 @@ fn what_only_production_can_use_is_tokio_itself() {
 #[test]
 fn the_functions_of_guests() {
     guest::seeds(0..1).run(|sim| {
-        guest::server(sim, "db", || println!("up"));
+        guest::server(sim, "db", || {
+            println!("up");
+            std::thread::park();
+        });
         guest::background(sim, "client", || guest::remember("answer", &7));
         sim.run_for(SEC);
 
@@ -140,7 +147,7 @@ fn the_settings_and_methods_of_a_guest() {
             .spin_limit(20 * SEC)
             .allow_unsupported("fork");
 
-        guest.server(sim, "db", || drop(describe(())));
+        guest.server(sim, "db", std::thread::park);
         guest.background(sim, "client", || drop(describe(())));
         assert_eq!(guest.call(sim, describe, ()), "bank fast x=1 vault 2");
         assert_eq!(guest.call_on(sim, "db", describe, ()), "bank fast x=1 vault 2");

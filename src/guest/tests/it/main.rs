@@ -14,7 +14,9 @@
 
 mod channels;
 mod documented_names;
+mod evidence;
 mod executables;
+mod failovers;
 mod faults;
 mod histories;
 mod locks;

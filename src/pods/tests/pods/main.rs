@@ -105,6 +105,28 @@ fn settle(sim: &Sim, cluster: &Cluster<'_>, seconds: u32) {
 }
 
 #[test]
+fn written_steps_move_a_pod_and_take_its_volume_back() {
+    seeds(0..1).run(|sim| {
+        let cluster = deployed(sim, MANIFEST);
+        let [_, _, first_node, _] = ask(sim);
+        let after = |steps: &str| {
+            cluster.steps(steps);
+            settle(sim, &cluster, 10);
+            ask(sim)
+        };
+
+        let [_, starts, node, _] = after("[snapshot_volumes: {target: web-0, name: nightly}, taint: web-0]");
+        assert!(node != first_node && starts.starts_with("[2,"), "{starts} on {node}");
+
+        let [_, starts, ..] = after("[restore_volumes: {target: web-0, name: nightly}]");
+        assert!(starts.starts_with("[2, 2,"), "{starts}");
+
+        let [_, starts, ..] = after("[restore_volumes: {target: web-0, name: empty}]");
+        assert!(starts.starts_with("[1, 3,"), "{starts}");
+    });
+}
+
+#[test]
 fn each_fault_keeps_what_kubernetes_keeps() {
     seeds(0..1).run(|sim| {
         let cluster = deployed(sim, MANIFEST);

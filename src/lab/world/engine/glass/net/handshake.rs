@@ -91,6 +91,7 @@ impl Net {
         let Target::Listener(slot) = Target::of(socket) else { return };
         let Some(listener) = self.listeners.get_mut(slot) else { return };
         listener.backlog = Some(backlog);
+        self.dials.first_listener.get_or_insert((listener.owner.host, listener.addr.port()));
         let (host, bytes) = (listener.owner.host, listener.addr.port().into());
         cx.note(NetTrace { what: NetWhat::Listen, conn: 0, from: host, to: host, bytes, digest: 0 });
     }
@@ -107,6 +108,7 @@ impl Net {
         while let Some(key) = listener.queue.pop_front() {
             if let Some(conn) = self.conns.get_mut(key) {
                 conn.end[SERVER].holder = Holder::Program(listener.owner);
+                self.dials.note_accepted(conn.end[CLIENT].host);
                 cx.note(conn.line(NetWhat::Accepted, SERVER, 0));
                 return Poll::Ready(Ok((Target::Conn(key, SERVER).key(), shown(conn.end[CLIENT].addr))));
             }
@@ -138,6 +140,7 @@ impl Net {
         let from = SocketAddrV4::new(ip, host.borrow_port(own.map(|own| own.port()))?);
         let client = End::new(owner.host, from, Phase::SynSent, Holder::Program(owner));
         let server = End::new(owner.host, to, Phase::Idle, Holder::Nobody);
+        self.dials.note_dial(owner.host, to);
         self.serial += 1;
         let key = self.conns.insert(Conn::new(self.serial, client, server, &self.config.tcp));
         self.send_syn(cx, key);

@@ -14,6 +14,7 @@ mod cluster;
 
 mod conn;
 mod datagram;
+pub mod dials;
 pub mod dns;
 mod faults;
 mod flow;
@@ -216,6 +217,7 @@ pub struct Net {
     udp: Udp,
     cluster: cluster::Cluster,
     serial: u64,
+    dials: dials::Dials,
     /// See [`Self::process_lost_power`].
     unpowered: Vec<Owner>,
     /// By host: the other host whose network its containers use.
@@ -265,6 +267,7 @@ impl Net {
             udp: Udp::default(),
             cluster: cluster::Cluster::default(),
             serial: 0,
+            dials: dials::Dials::default(),
             unpowered: Vec::new(),
             lenders: std::collections::BTreeMap::new(),
         }
