@@ -1,11 +1,13 @@
 //! One run in this process: its thread, its log, its report, and the answer to the parent process.
 
 use std::any::type_name_of_val;
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
+use super::Seeds;
 use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use super::plan::Plan;
 use super::session::{Answer, MOST_CUTS, Panic, Session};
@@ -13,6 +15,8 @@ use crate::base::Seed;
 use crate::driver::{Input, Small};
 use crate::harness::search::files;
 use crate::rt::log::{Targets, WorldLog};
+use crate::sim::covered::Lack;
+use crate::sim::failure::FailureKind;
 use crate::sim::tell::{answer, fail, mistake, say};
 use crate::sim::{Ending, Sim};
 
@@ -23,20 +27,22 @@ const STACK: usize = 64 << 20;
 pub(super) struct Request {
     pub test: String,
     pub seed: u64,
+    /// When the clocks begin, in Unix seconds.
+    pub date: Option<u64>,
     /// In place of the seed's storms.
     pub plan: Option<Plan>,
     /// The command that does the same.
     pub command: String,
 }
 
-pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl Fn(&Sim) -> E + Sync)) {
+pub(super) fn run<E: Ending>(request: &Request, seeds: &Seeds, test: &(impl Fn(&Sim) -> E + Sync)) {
     let is_child = env::text(ANSWER).is_some();
     if is_child {
-        env::exit_after(timeout.saturating_mul(2));
+        env::exit_after(seeds.timeout.saturating_mul(2));
     }
     // A new thread: its hash keys and other thread-local randomness follow from the seed.
     let thread = Builder::new().name(env::thread_name().unwrap_or_default()).stack_size(STACK);
-    let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, test)) {
+    let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, &seeds.known, test)) {
         Ok(thread) => thread.join(),
         Err(error) => fail(&format!("cannot start the simulation's thread: {error}")),
     });
@@ -54,7 +60,11 @@ pub(super) fn run<E: Ending>(request: &Request, timeout: Duration, test: &(impl 
     }
 }
 
-fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
+fn simulate<E: Ending>(
+    request: &Request,
+    known: &BTreeSet<String>,
+    test: impl Fn(&Sim) -> E,
+) -> (Answer, Option<Panic>) {
     let (report, trace) = (env::text(REPORT), env::text(TRACE).map(|path| env::create(&path)));
     let mut input = Input::new(0, Seed(request.seed));
     if let Some(text) = env::text(VARIATION) {
@@ -67,6 +77,10 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
     if let Some(attempt) = env::parsed(env::EXT4_ATTEMPT) {
         session.sim.lab().disks.attempt_on_ext4(attempt);
     }
+    if let Some(date) = request.date {
+        session.sim.set_date(Duration::from_secs(date));
+    }
+    session.tolerate(known.clone());
     session.cut(&env::cuts());
     request.plan.iter().for_each(|plan| session.cut(&plan.cuts));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));
@@ -75,8 +89,15 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
             fail(&error)
         }
     }));
-    let panic = ended.and_then(|()| session.finish()).err();
+    let mut panic = ended.and_then(|()| session.finish()).err();
+    if panic.is_none() {
+        session.sim.require_evidence();
+    }
+
     let mut result = session.conclude(panic.as_ref());
+    if !known.is_empty() && has_ended_in_known_bug(&mut result, known) {
+        panic = None;
+    }
     result.warnings.extend(request.plan.iter().flat_map(|plan| result.machine.differences(&plan.machine)));
     if let Some(path) = report {
         let verdict = if panic.is_some() { "failed" } else { "passed" };
@@ -86,6 +107,21 @@ fn simulate<E: Ending>(request: &Request, test: impl Fn(&Sim) -> E) -> (Answer, 
         }
     }
     (result, panic)
+}
+
+/// No run goes on after a failed assertion of the test itself. If that is a known bug, it is counted here.
+fn has_ended_in_known_bug(result: &mut Answer, known: &BTreeSet<String>) -> bool {
+    let is_void = result.kind.is_some_and(FailureKind::is_void);
+    let signature = result.signature.take_if(|signature| !is_void && known.contains(signature));
+
+    let lack = Lack::required("a known bug has ended every run before the test's last checks");
+    result.covered.require("the test ran to its end", signature.is_none(), lack);
+
+    let Some(signature) = signature else { return false };
+    result.count_known(&signature);
+    result.failure = None;
+    result.kind = None;
+    true
 }
 
 /// A small run has its faults in the test's first storm, and no storm draws any other.

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::str::FromStr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use crate::sim::tell::{fail, mistake};
 
@@ -13,6 +13,8 @@ use crate::sim::tell::{fail, mistake};
 pub(super) const SEED: &str = "STORMGLASS_SEED";
 /// A plan file, with its whole log.
 pub(super) const PLAN: &str = "STORMGLASS_PLAN";
+/// When the clocks of that seed begin, in Unix seconds.
+pub(super) const DATE: &str = "STORMGLASS_DATE";
 /// A variation of that seed's storms, as JSON. The run then gives feedback.
 pub(super) const VARIATION: &str = "STORMGLASS_VARIATION";
 /// Where the trace of that run goes.
@@ -51,6 +53,33 @@ pub(super) fn text(name: &str) -> Option<String> {
 pub(super) fn parsed<T: FromStr<Err: Display>>(name: &str) -> Option<T> {
     let text = text(name)?;
     Some(text.parse().unwrap_or_else(|error| fail(&format!("{name}={text}: {error}"))))
+}
+
+/// When the clocks of a seed begin. At the next midnight in UTC, a certificate of today is valid, and all of today's runs
+/// of a seed are the same.
+pub(super) fn date() -> u64 {
+    const DAY: u64 = 24 * 3600;
+
+    let now = || SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
+    parsed(DATE).unwrap_or_else(|| (now() / DAY + 1) * DAY)
+}
+
+/// Empty unless cargo has started this test. The process of a seed has the test's own process between it and cargo.
+pub(super) fn arguments_of_cargo() -> Vec<String> {
+    let read =
+        |process: &str, file: &str| std::fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default();
+    let mut process = "self".to_owned();
+
+    for _generation in 0..2 {
+        let status = read(&process, "status");
+        process = status.lines().find_map(|line| line.strip_prefix("PPid:\t")).unwrap_or_default().into();
+
+        let words = Vec::from_iter(read(&process, "cmdline").split('\0').map(String::from));
+        if words[0].rsplit('/').next().is_some_and(|name| name.starts_with("cargo")) {
+            return words;
+        }
+    }
+    Vec::new()
 }
 
 pub(super) fn thread_name() -> Option<String> {

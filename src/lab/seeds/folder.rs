@@ -13,14 +13,6 @@ use crate::harness::search::hunt::{Hunt, Limits};
 use crate::harness::search::{child, files};
 use crate::harness::wording::counted;
 
-/// The command that runs a plan file.
-pub(super) fn replay(test: &str, plan: &Path) -> String {
-    let path = plan.to_string_lossy();
-    let plain = path.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
-    let quoted = if plain { path.into_owned() } else { format!("'{}'", path.replace('\'', r"'\''")) };
-    format!("{}={quoted} cargo test {test} -- --exact", super::env::PLAN)
-}
-
 /// Shrinks and explains the folder's plan for at most `time`, and writes the reports. Returns the text report and the replay command.
 pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Duration) -> io::Result<(String, String)> {
     let differs = || io::Error::other("its plan does not fail the same way again; is the test deterministic?");
@@ -57,7 +49,8 @@ pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Dura
         let _ = writeln!(text, "{}", OnExt4::find(signature, |attempt| test.replay_on_ext4(&path, attempt)));
     }
 
-    let command = test.call.selector() + &replay(test.name, &path);
+    let command = test.call.selector() + &super::command::of_plan(test.name, &path);
+    text += "\nTo keep the plan as a regression test, copy it into a folder, and add `.plans(FOLDER)` to `seeds(..)`.";
     text += "\nWith STORMGLASS_TRACE=FILE, a replay writes each disk call and message to that file.";
     let _ = write!(text, "\nTimeline: {}\nReplay:\n\n    {command}\n", folder.join(REPORT).display());
     files::write(&folder.join("report.txt"), &text)?;

@@ -2,9 +2,11 @@
 
 mod alone;
 mod call;
+pub(crate) mod command;
 mod env;
 mod folder;
 mod plan;
+mod regressions;
 mod replay;
 pub mod session;
 pub(crate) mod steering;
@@ -12,6 +14,7 @@ mod sweep;
 mod system;
 
 use std::any::type_name_of_val;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -36,6 +39,8 @@ pub struct Seeds {
     corpus: Option<PathBuf>,
     must_reach: Vec<&'static str>,
     enumerates: bool,
+    plans: Option<PathBuf>,
+    known: BTreeSet<String>,
 }
 
 /// Runs a test with each of these seeds.
@@ -63,6 +68,8 @@ pub const fn seeds(range: Range<u64>) -> Seeds {
         corpus: None,
         must_reach: Vec::new(),
         enumerates: false,
+        plans: None,
+        known: BTreeSet::new(),
     }
 }
 
@@ -123,6 +130,19 @@ impl Seeds {
     /// says how many runs there are. In a hunt, `STORMGLASS_CORPUS` does the same.
     pub fn corpus(mut self, folder: impl Into<PathBuf>) -> Self {
         self.corpus = Some(folder.into());
+        self
+    }
+
+    /// Runs each plan in this folder before the seeds, as a regression test. All of them must be plans of this test.
+    pub fn plans(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.plans = Some(folder.into());
+        self
+    }
+
+    /// Counts the failures with this signature, which then fail no seed. A signature is the name of a failure's folder.
+    /// Some seed must still run the test to its end.
+    pub fn known(mut self, signature: &str) -> Self {
+        self.known.insert(signature.into());
         self
     }
 
@@ -192,13 +212,16 @@ impl Seeds {
                 ));
             }
             Request {
-                command: call.selector() + &folder::replay(&name, Path::new(&path)),
+                command: call.selector() + &command::of_plan(&name, Path::new(&path)),
                 test: name,
                 seed: plan.seed,
+                date: plan.date,
                 plan: Some(plan),
             }
         } else if let Some(seed) = env::parsed(env::SEED) {
-            Request { command: call.selector() + &command(&name, seed), test: name, seed, plan: None }
+            let date = env::date();
+            let command = call.selector() + &command::of_seed(&name, seed, date);
+            Request { command, test: name, seed, date: Some(date), plan: None }
         } else {
             let known = sweep::markers();
             if let Some(unknown) = self.must_reach.iter().find(|marker| !known.contains(*marker)) {
@@ -211,17 +234,12 @@ impl Seeds {
             return Some(result);
         };
         if replay::runs_here() {
-            alone::run(&request, self.timeout, test);
+            alone::run(&request, self, test);
         } else {
             replay::in_child(&request.test);
         }
         None
     }
-}
-
-/// The command that runs one seed.
-fn command(test: &str, seed: u64) -> String {
-    format!("{}={seed} cargo test {test}", env::SEED)
 }
 
 /// The test's full name: that of its thread, or else of the function around its closure.

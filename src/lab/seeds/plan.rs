@@ -17,6 +17,9 @@ pub(super) struct Plan {
     /// Other tests that the command matches leave the plan alone.
     pub test: String,
     pub seed: u64,
+    /// When the clocks begin, in Unix seconds. Without it, they begin in April 2022.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub date: Option<u64>,
     #[serde(default, skip_serializing_if = "Machine::is_empty")]
     pub machine: Machine,
     /// The spin loops of executables that are cut.
@@ -46,8 +49,10 @@ impl Plan {
         let steps: String = self.steps.iter().map(|step| format!("\n  - {}", step.line())).collect();
         let steps = if steps.is_empty() { " []" } else { &steps };
         let value = self.value();
-        let more: String =
-            ["machine", "cuts"].iter().filter_map(|key| Some(format!("{key}: {}\n", flow(value.get(key)?)))).collect();
+        let more: String = ["date", "machine", "cuts"]
+            .iter()
+            .filter_map(|key| Some(format!("{key}: {}\n", flow(value.get(key)?))))
+            .collect();
         format!("test: {}\nseed: {}\n{more}steps:{steps}\n", flow(&json!(self.test)), self.seed)
     }
 }
@@ -66,7 +71,8 @@ mod tests {
         fn any_host_name_reads_back(target in "no|null|1e3|0x1f|12|[ -~é]{0,6}") {
             let kill = Act::on_host(&Kill {}, target, Some(Span::secs(2)));
             let steps = vec![Planned::Wait(Span::millis(5)), Planned::NextStorm, Planned::Act(kill)];
-            let plan = Plan { test: "a::b".into(), seed: u64::MAX, machine: Machine::default(), cuts: vec![7], steps };
+            let machine = Machine::default();
+            let plan = Plan { test: "a::b".into(), seed: u64::MAX, date: Some(9), machine, cuts: vec![7], steps };
             let read: Value = serde_saphyr::from_str(&plan.text()).unwrap();
             prop_assert_eq!(read, plan.value());
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::call::Call;
 use super::system::{Test, variation_of};
-use super::{Failed, Seeds, env, folder};
+use super::{Failed, Seeds, command, env, folder, regressions};
 use crate::base::Seed;
 use crate::driver::{self, Ending, Enumeration, Event, Execution, Hunt, REPEAT_EVERY, SystemKind, SystemUnderTest};
 use crate::harness::report::junit;
@@ -82,7 +82,7 @@ impl<'a> Sweep<'a> {
         let folder = files::absolute(&folder.to_string_lossy()).into();
         Self {
             seeds,
-            test: Test { name, call, timeout: seeds.timeout, expected },
+            test: Test { name, call, timeout: seeds.timeout, date: env::date(), expected },
             range,
             limits: Limits { time, runs, failures, shard },
             folder,
@@ -94,7 +94,8 @@ impl<'a> Sweep<'a> {
         let mut explored = Explored { summary: Summary::new(Rules::PROGRAMS), ..Explored::default() };
         let mut found = Vec::new();
 
-        let result = self.explore(&mut explored).map_err(Failed::Void).and_then(|()| {
+        let result = self.run_plans().and_then(|()| {
+            self.explore(&mut explored).map_err(Failed::Void)?;
             found = explored.summary.failures.keys().map(|signature| self.describe(signature, &explored)).collect();
             self.conclude(&mut explored, &found)
         });
@@ -119,6 +120,12 @@ impl<'a> Sweep<'a> {
             Some(folder) => self.junit(Path::new(&folder), &found, result.as_ref().err()).and(result),
             None => result,
         }
+    }
+
+    /// A test of a planted bug is meant to fail, and so are its plans.
+    fn run_plans(&self) -> Result<(), Failed> {
+        let folder = self.seeds.plans.as_deref().filter(|_| self.test.expected.is_none());
+        folder.map_or(Ok(()), |folder| regressions::run(&self.test, folder))
     }
 
     fn explore(&self, explored: &mut Explored) -> Result<(), String> {
@@ -196,7 +203,8 @@ impl<'a> Sweep<'a> {
                 .filter(|_| self.test.expected.is_none_or(str::is_empty)),
             corpus: self.corpus.as_deref().filter(|_| !self.seeds.enumerates),
             enumeration: self.seeds.enumerates.then_some(Enumeration::Whole),
-            contents: Vec::new(),
+            // The seeds of another day are other runs, so a hunt does not resume after midnight.
+            contents: vec![self.test.date.to_string().into()],
             settings: [("test".to_owned(), self.test.name.into())].into_iter().collect(),
             execution: Execution {
                 jobs: child::cores(),
@@ -213,7 +221,7 @@ impl<'a> Sweep<'a> {
     }
 
     fn command(&self, seed: u64, variation: &str) -> String {
-        let command = self.test.call.selector() + &super::command(self.test.name, seed);
+        let command = self.test.call.selector() + &command::of_seed(self.test.name, seed, self.test.date);
         match variation {
             "" | "[]" => command,
             _ => format!("{}='{}' {command}", env::VARIATION, variation.replace('\'', r"'\''")),
@@ -289,6 +297,7 @@ impl<'a> Sweep<'a> {
             has_storm: (summary.storms.planned > 0 || summary.has_named_kinds()) && !is_shard,
             has_sites: !is_shard,
             counts_seeds: true,
+            known: self.seeds.known.clone(),
             ..Duties::default()
         });
 
@@ -308,7 +317,7 @@ impl<'a> Sweep<'a> {
     /// One case for each failure signature, and one for the other seeds.
     fn junit(&self, folder: &Path, found: &[Found], failed: Option<&Failed>) -> Result<(), Failed> {
         let suite = self.test.name;
-        let again = format!("cargo test {suite}");
+        let again = command::of_test(suite);
         // Where a failure is expected, it is the test's success.
         let expected = self.test.expected.is_some();
         let cases = found.iter().map(|Found { signature, text, command }| junit::Case {
@@ -317,7 +326,8 @@ impl<'a> Sweep<'a> {
             failure: (!expected).then_some(junit::Failure { kind: signature, text, again: command }),
         });
         let text = match failed {
-            Some(Failed::Found(_)) => None,
+            // A plan that fails is no failure of a seed.
+            Some(Failed::Found(_)) if !found.is_empty() => None,
             Some(Failed::Void(why)) => Some(why.as_str()),
             _ if expected => Some("no seed finds the bug"),
             other => other.map(Failed::said),

@@ -31,6 +31,8 @@ pub(super) struct Test<'a> {
     pub name: &'a str,
     pub call: &'a Call,
     pub timeout: Duration,
+    /// When the clocks of its seeds begin, in Unix seconds.
+    pub date: u64,
     /// A part of the message or the signature of the failure that the test is meant to have.
     pub expected: Option<&'a str>,
 }
@@ -90,6 +92,7 @@ impl SystemUnderTest for Test<'_> {
         let plan = Plan {
             test: self.name.into(),
             seed: input.seed.0,
+            date: Some(self.date),
             machine: answer.machine.clone(),
             cuts: answer.cuts.clone(),
             steps: answer.steps.clone(),
@@ -118,7 +121,7 @@ impl SystemUnderTest for Test<'_> {
         let path = scratch_plan();
         self.save_plan(plan, None, &path).ok()?;
 
-        let run = self.start(&[(PLAN, &path.to_string_lossy())]);
+        let run = self.run_plan_file(&path);
         files::remove(&path);
         Some(run)
     }
@@ -159,6 +162,10 @@ impl Test<'_> {
         self.start(&[(SEED, &seed.to_string()), (VARIATION, variation)]).outcome.log
     }
 
+    pub fn run_plan_file(&self, plan: &Path) -> Run<Outcome> {
+        self.start(&[(PLAN, &plan.to_string_lossy())])
+    }
+
     /// One attempt to repeat the failure of a plan file on ext4.
     pub fn replay_on_ext4(&self, plan: &Path, attempt: u64) -> Ending {
         self.start(&[(PLAN, &plan.to_string_lossy()), (env::EXT4_ATTEMPT, &attempt.to_string())]).ending
@@ -167,7 +174,9 @@ impl Test<'_> {
     fn start(&self, variables: &[(&str, &str)]) -> Run<Outcome> {
         // Empty counts as unset: parallel runs must not inherit one file to write to.
         let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
-        let env = usual.iter().chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
+        let date = self.date.to_string();
+        let date = [(env::DATE, date.as_str())];
+        let env = usual.iter().chain(&date).chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
         let around =
             Surroundings { dir: None, env: env.chain(self.call.variables()).collect(), memory: Some(MEMORY_LIMIT) };
 

@@ -105,15 +105,22 @@ pub fn write(path: &Path, text: &str) -> io::Result<()> {
     written
 }
 
+/// All that is in a folder, by name.
+///
+/// # Errors
+/// As std's.
+pub fn entries(path: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
+
 /// The folders in a folder, by name.
 ///
 /// # Errors
 /// As std's.
 pub fn folders(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
-    let mut folders: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_dir()).collect();
-    folders.sort();
-    Ok(folders)
+    Ok(entries(path)?.into_iter().filter(|path| path.is_dir()).collect())
 }
 
 /// Copies a folder with all that is in it; files of the same names give way.

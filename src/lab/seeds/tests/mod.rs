@@ -3,6 +3,7 @@
 mod escapes;
 mod like_tokio;
 mod ported;
+mod regressions;
 mod sites;
 mod storms;
 mod tools;
@@ -89,7 +90,8 @@ fn a_failure_tells_seed_command_and_log() {
         "fault partition db db",
         "on purpose",
         "`test` panicked",
-        "STORMGLASS_SEED=3 cargo test seeds::tests::a_failure_tells_seed_command_and_log\n",
+        "STORMGLASS_SEED=3 cargo test seeds::tests::a_failure_tells_seed_command_and_log ",
+        " -- --exact --include-ignored\n",
     ] {
         assert!(said.contains(part), "`{part}` is missing in:\n{said}");
     }
