@@ -12,13 +12,13 @@
 //! }
 //! ```
 //!
-//! To test a service of your own, use the package `stormglass-guest`.
+//! The scenario may be that of a compose file too. To test the code of a Rust service, use the package `stormglass-guest`.
 #![cfg_attr(
     all(test, not(feature = "all-tests")),
     allow(dead_code, reason = "the slow tests are plain functions without that feature")
 )]
 
-use stormglass_lab::__private::{driver, steps};
+use stormglass_lab::__private::{command_of_test, driver, steps};
 use stormglass_lab::{base, erased, harness, rt, trace, world};
 
 #[doc(hidden)]

@@ -251,11 +251,12 @@ impl Outcome {
     }
 
     /// `reproduce` is the command that repeats the run.
-    pub fn json(&self, scenario: &str, reproduce: &str) -> Value {
+    pub fn json(&self, scenario: &str, path: &str, reproduce: &str) -> Value {
         let answer = &self.answer;
 
         json!({
             "scenario": scenario,
+            "path": path,
             "seed": self.seed,
             "verdict": self.verdict,
             "signature": self.signature(),

@@ -449,8 +449,8 @@ impl SystemUnderTest for Executables {
 
     fn describe(&self, outcome: &Outcome, name: &str) -> Vec<File> {
         let scenario = &self.scenario().name;
-        let command =
-            format!("{} run {}", shell_word(&Readme::program(&self.program)), shell_word(&format!("{name}.yaml")));
+        let path = format!("{name}.yaml");
+        let command = format!("{} run {}", shell_word(&Readme::program(&self.program)), shell_word(&path));
 
         let readme = Readme {
             command: &command,
@@ -460,7 +460,7 @@ impl SystemUnderTest for Executables {
             problems: std::slice::from_ref(&outcome.message),
         };
         vec![
-            ("outcome.json".into(), format!("{:#}", outcome.json(scenario, &command))),
+            ("outcome.json".into(), format!("{:#}", outcome.json(scenario, &path, &command))),
             ("report.txt".into(), format!("{}reproduce: {command}\n", outcome.text(scenario, Verbosity::Full))),
             ("README.md".into(), readme.text()),
         ]

@@ -3,6 +3,7 @@
 mod enumerated;
 mod program;
 mod report;
+mod run;
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -13,7 +14,7 @@ use self::program::{fail, say};
 pub use self::report::{Finding, Report};
 use crate::harness::search::files;
 
-/// A scenario file, or a folder of them, to run over seeds.
+/// A scenario file of the cache or of your own programs, or a folder of them, to run over seeds.
 ///
 /// ```no_run
 /// # /*

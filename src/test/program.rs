@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use stormglass_cache_sim::oracle::Verdict;
-use stormglass_cache_sim::outcome::Outcome;
 
+use super::run::Run;
 use crate::harness::search::child::{self, Ended, Surroundings};
 
 const AS_PROGRAM: &str = "STORMGLASS_AS_PROGRAM";
@@ -84,30 +84,24 @@ pub fn enumerate(
     }
 }
 
-/// The outcomes of `stormglass run`, or else its error.
-pub fn sweep(
-    path: &Path,
-    seeds: Option<&Range<u64>>,
-    timeout: Duration,
-    failures: &Path,
-) -> Result<Vec<Outcome>, String> {
-    let inside = std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
-    if let Some(file) = inside.chain([path.into()]).find(|file| stormglass_programs::Scenario::is_at(file)) {
-        let advice = "use `stormglass run`, or `stormglass_guest::Executable`";
-        return Err(format!("{} is a scenario of executables, which `Test` does not run; {advice}", file.display()));
-    }
+/// The runs of `stormglass run`, or else its error.
+pub fn sweep(path: &Path, seeds: Option<&Range<u64>>, timeout: Duration, failures: &Path) -> Result<Vec<Run>, String> {
     let args = arguments(&["run", "--format=json"], path, seeds, timeout, failures);
     // A single run has no child of its own that the command would kill.
     let limit = if seeds.is_none() && !path.is_dir() { timeout.saturating_mul(2) } else { Duration::MAX };
     let ended = start(&args, limit)?;
     let status = ended.status.map_err(|_| format!("{} took longer than {timeout:?}", path.display()))?;
-    let outcomes = serde_json::Deserializer::from_slice(&ended.out).into_iter().collect::<Result<Vec<Outcome>, _>>();
+    let read = |line: &str| Run::read(line, status.success());
+    let runs = String::from_utf8_lossy(&ended.out).lines().map(read).collect::<Option<Vec<Run>>>();
+
     // Any other end may have cut the sweep short.
     let judged = Verdict::OF_RUNS.iter().any(|verdict| Some(verdict.exit_code().into()) == status.code());
-    match outcomes {
-        Ok(outcomes) if judged && !outcomes.is_empty() => {
+    // Runs of executables that all pass may still be vacuous together.
+    let explains_status = |runs: &[Run]| status.success() || runs.iter().any(|run| run.finding.is_some());
+    match runs {
+        Some(runs) if judged && !runs.is_empty() && explains_status(&runs) => {
             ended.err.lines().for_each(say);
-            Ok(outcomes)
+            Ok(runs)
         }
         _ => Err(format!("{}\n`stormglass run {}` ended with {status}", ended.err.trim_end(), path.display())),
     }

@@ -4,40 +4,37 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::path::Path;
 
-use stormglass_cache_sim::outcome::signature::signature;
-use stormglass_cache_sim::outcome::{Outcome, shell_word};
-use stormglass_cache_sim::report::Paint;
-use stormglass_cache_sim::report::run::ending;
-
+use super::run::Run;
 use crate::base::visible;
-
-const PROGRAM: &str = "stormglass";
+use crate::command_of_test;
 
 /// The runs of a [`Test`](super::Test).
 ///
 /// Its text is made for a snapshot: for each scenario the verdicts, the violations and the slowest failover, without counts of operations.
 #[derive(Debug, Clone)]
 pub struct Report {
-    outcomes: Vec<Outcome>,
+    runs: Vec<Run>,
     findings: Vec<Finding>,
 }
 
 /// A run that did not end as its scenario declares. Its text has the violations with their evidence.
 #[derive(Debug, Clone)]
 pub struct Finding {
-    name: String,
-    outcome: Outcome,
+    pub(super) name: String,
+    pub(super) path: String,
+    pub(super) seed: u64,
+    pub(super) command: String,
+    pub(super) text: String,
 }
 
 impl Report {
-    pub(super) fn of(outcomes: Vec<Outcome>) -> Self {
-        let finding = |outcome: &Outcome| Some(Finding { name: signature(outcome)?, outcome: outcome.clone() });
-        Self { findings: outcomes.iter().filter_map(finding).collect(), outcomes }
+    pub(super) fn of(runs: Vec<Run>) -> Self {
+        Self { findings: runs.iter().filter_map(|run| run.finding.clone()).collect(), runs }
     }
 
     /// The number of runs.
     pub const fn runs(&self) -> usize {
-        self.outcomes.len()
+        self.runs.len()
     }
 
     /// Whether every run ended as its scenario declares.
@@ -54,11 +51,13 @@ impl Report {
     pub(super) fn failure(&self, test: Option<&str>, folder: &Path) -> Option<String> {
         let mut kinds = BTreeMap::<&str, (&Finding, usize)>::new();
         self.findings.iter().for_each(|finding| kinds.entry(&finding.name).or_insert((finding, 0)).1 += 1);
-        let (mut text, test) = (String::new(), test.map(|name| format!(" {}", shell_word(name))).unwrap_or_default());
+        let command = test.map_or_else(|| "cargo test".into(), command_of_test);
+
+        let mut text = String::new();
         for (name, (first, count)) in kinds {
             let _ = writeln!(text, "{first}\n\n{count} of {} runs failed this way.", self.runs());
             let _ = writeln!(text, "Plan and timeline: {}", folder.join(name).display());
-            let _ = writeln!(text, "Replay:\n\n    STORMGLASS_SEED={} cargo test{test}\n", first.seed());
+            let _ = writeln!(text, "Replay:\n\n    STORMGLASS_SEED={} {command}\n", first.seed());
         }
         (!self.passed()).then_some(text)
     }
@@ -66,21 +65,16 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for runs in self.outcomes.chunk_by(|a, b| a.path == b.path) {
+        for runs in self.runs.chunk_by(|a, b| a.path == b.path) {
             writeln!(f, "{}", visible(&runs[0].scenario))?;
-            let mut counts = BTreeMap::<String, usize>::new();
+
+            let mut counts = BTreeMap::<&str, usize>::new();
             for run in runs {
-                let violations = run.violations.iter().map(|violation| violation.name());
-                let mut names: Vec<&str> = violations.collect();
-                names.sort_unstable();
-                names.dedup();
-                let names = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
-                let declared = if run.as_declared() { "" } else { ", NOT as declared" };
-                *counts.entry(format!("{}{names}{declared}", run.verdict)).or_default() += 1;
+                *counts.entry(&run.ending).or_default() += 1;
             }
             counts.iter().try_for_each(|(ending, count)| writeln!(f, "  {ending}: {count} of {} seeds", runs.len()))?;
-            let failovers = runs.iter().flat_map(|run| &run.failovers);
-            if let Some(slowest) = failovers.filter_map(|it| Some(it.new_leader_at? - it.killed_at)).max() {
+
+            if let Some(slowest) = runs.iter().filter_map(|run| run.slowest_election).max() {
                 writeln!(f, "  slowest election: under {} s", slowest.as_secs() + 1)?;
             }
         }
@@ -96,22 +90,22 @@ impl Finding {
 
     /// The path of the scenario file.
     pub fn path(&self) -> &str {
-        &self.outcome.path
+        &self.path
     }
 
     /// The seed of the run.
     pub const fn seed(&self) -> u64 {
-        self.outcome.seed.0
+        self.seed
     }
 
     /// The `stormglass run` command that replays it.
     pub fn command(&self) -> String {
-        self.outcome.reproduce(PROGRAM)
+        self.command.clone()
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(ending(&self.outcome, PROGRAM, Paint::PLAIN).trim())
+        f.write_str(&self.text)
     }
 }

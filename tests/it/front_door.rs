@@ -48,7 +48,8 @@ fn a_folder_reports_each_scenario_and_keeps_its_failures() {
 #[test]
 fn a_failure_prints_its_replay_command() {
     let said = message(test(folder(&[("hasty", HASTY)]).path()).seeds(5..6));
-    assert!(said.contains("STORMGLASS_SEED=5 cargo test front_door::a_failure_prints_its_replay_command\n"), "{said}");
+    assert!(said.contains("STORMGLASS_SEED=5 cargo test front_door::a_failure_prints_its_replay_command "), "{said}");
+    assert!(said.contains(" -- --exact --include-ignored\n"), "{said}");
 }
 
 #[test]

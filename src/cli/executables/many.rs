@@ -136,7 +136,7 @@ fn printer(named: &Named, format: Format, watcher: Watcher) -> impl Fn(&Input, &
 
     move |input, outcome| {
         if format == Format::Json {
-            os::json(&outcome.json(&name, &command_of(input, &path, known.as_deref())));
+            os::json(&outcome.json(&name, &path, &command_of(input, &path, known.as_deref())));
         }
         if outcome.verdict != Verdict::Pass {
             let small = input.small.as_ref().map(|small| format!("\n  in: {small}"));

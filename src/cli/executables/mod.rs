@@ -107,7 +107,7 @@ impl Named {
     }
 
     fn print_json(&self, input: &Input, outcome: &Outcome) {
-        os::json(&outcome.json(self.name(), &self.again(input)));
+        os::json(&outcome.json(self.name(), &self.path, &self.again(input)));
     }
 
     fn case(&self, input: &Input, outcome: &Outcome) -> ci::Case {

@@ -98,6 +98,27 @@ fn a_test_enumerates_a_scenario() {
 }
 
 #[test]
+fn a_test_runs_a_scenario_of_executables() {
+    let test = |place: &Place| {
+        stormglass::Test::new(place.0.path().join("s.yaml")).failures(place.0.path().join("failures")).seeds(0..2)
+    };
+
+    let place = Place::of_client("true", "");
+    assert_eq!(test(&place).run().to_string(), "s\n  pass: 2 of 2 seeds\n");
+
+    let place = Place::of_client("echo out of stock >&2; exit 3", "");
+    let report = test(&place).report();
+    let [finding, _] = report.findings() else { panic!("{report}") };
+    assert_has(&finding.to_string(), &["out of stock"]);
+    assert_eq!(finding.command(), format!("stormglass run {} --seed {}", finding.path(), finding.seed()));
+    assert!(place.0.path().join("failures").join(finding.name()).is_dir());
+
+    // No run fails, and none reaches the marker.
+    let place = Place::of_client("true", "storm: {}\nmust_reach: [elected]");
+    assert!(std::panic::catch_unwind(|| test(&place).report()).is_err());
+}
+
+#[test]
 fn a_range_of_seeds_takes_no_enumeration() {
     let printed = Place::new(REPLACES).exits(2, "hunt s.yaml --seeds 0..2 --search both");
     assert_has(&printed, &["--seeds runs the storms of those seeds"]);
