@@ -103,6 +103,7 @@ fn jammdb_loses_an_earlier_commit() {
                 std::thread::sleep(SEC - start.elapsed());
                 put("second");
             }
+            std::thread::park();
         });
         // Within the second commit.
         sim.run_for(SEC + SEC / 5000);
