@@ -18,8 +18,14 @@
     allow(dead_code, reason = "the slow tests are plain functions without that feature")
 )]
 
-use stormglass_lab::__private::{command_of_test, driver, steps};
+use stormglass_lab::__private::steps;
 use stormglass_lab::{base, erased, harness, rt, trace, world};
+
+/// The lab's driver, and the command that runs a Rust test again.
+mod driver {
+    pub use stormglass_lab::__private::command_of_test;
+    pub use stormglass_lab::__private::driver::*;
+}
 
 #[doc(hidden)]
 pub mod cli;

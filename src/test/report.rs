@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::run::Run;
 use crate::base::visible;
-use crate::command_of_test;
+use crate::driver::command_of_test;
 
 /// The runs of a [`Test`](super::Test).
 ///
