@@ -1,11 +1,11 @@
 //! What some seed of a Rust test must show before the test passes. Scenarios of executables have rules of their own.
 
+use stormglass_rt::__private::masked;
+
 use super::Sim;
 use super::course::StepResult;
 use super::covered::Lack;
 use super::step::{Detail, Planned};
-
-const SOMEBODY_DIALLED: &str = "somebody tried to connect";
 
 impl Sim {
     pub(crate) fn require(&self, claim: &str, is_shown: bool, why_not: String) {
@@ -16,7 +16,7 @@ impl Sim {
     pub(crate) fn require_evidence(&self) {
         self.require_holders();
 
-        // A plan and an enumeration draw nothing, and so owe nothing.
+        // A plan draws nothing, and so owes nothing.
         let storms = self.storms.borrow();
         if storms.must_lose_disk && storms.replay.is_none() {
             let is_loss = |(step, result): (&Planned, &StepResult)| {
@@ -34,26 +34,31 @@ impl Sim {
         }
     }
 
-    /// A client that tolerates errors passes with a wrong address, too.
+    /// A client that tolerates errors passes with a wrong address or a wrong name, too.
     fn require_connections(&self) {
         let Some(glass) = self.lab.world.as_glass() else { return };
         let dials = glass.network(|net, _| net.dials().clone());
 
         for (name, host) in self.hosts.borrow().iter() {
             let is_client = host.program.is_none() && host.containers.is_empty();
-            if let Some(dialled) = dials.by_host.get(&host.id).filter(|_| is_client) {
-                let why = format!("no server has accepted a connection of `{name}`, which dialled {}", dialled.address);
-                self.require(&format!("a server accepted a connection of `{name}`"), dialled.is_accepted, why);
-            }
+            let Some(dialled) = dials.by_host.get(&host.id).filter(|_| is_client) else { continue };
+
+            let attempt = match (dialled.address, &dialled.unknown_name) {
+                (Some(address), _) => format!("dialled {address}"),
+                (None, Some(unknown)) if dials.first_listener.is_some() => {
+                    format!("looked up the unknown name {:?}", masked(unknown))
+                }
+                (None, _) => continue,
+            };
+            let why = format!("no server has accepted a connection of `{name}`, which {attempt}");
+            self.require(&format!("a server accepted a connection of `{name}`"), dialled.is_accepted, why);
         }
 
-        // A client with a wrong name dials nothing.
-        if let Some((host, port)) = dials.first_listener.filter(|_| dials.by_host.is_empty()) {
+        if let Some((host, port)) = dials.first_listener {
             let server = self.lab.world.host_name(host);
             let why = format!("nobody has tried to connect, although `{server}` listens on port {port}");
-            self.require(SOMEBODY_DIALLED, false, why);
-        } else if !dials.by_host.is_empty() {
-            self.require(SOMEBODY_DIALLED, true, String::new());
+            let has_dialled = dials.by_host.values().any(|dialled| dialled.address.is_some());
+            self.require("somebody tried to connect", has_dialled, why);
         }
     }
 }

@@ -199,6 +199,9 @@ impl Net {
         if is_wildcard(*from.ip()) {
             from.set_ip(source);
         }
+        if self.hosts.owner(host, *to.ip()) != Some(host) {
+            self.dials.note_dial(host, to);
+        }
         if let Some(target) = self.hosts.owner(host, *to.ip()) {
             let packet =
                 |payload| Packet { sender: key.0, serial, hosts: (host, target), from, to, payload: Some(payload) };
@@ -260,6 +263,9 @@ impl Net {
             Some(socket) if socket.queued >= socket.buffer => cx.note(packet.line(NetWhat::BacklogFull)),
             Some(socket) => {
                 cx.note(packet.line(NetWhat::Data));
+                if source != target {
+                    self.dials.note_accepted(source);
+                }
                 let payload = packet.payload.unwrap_or_default();
                 socket.queued += payload.len() + OVERHEAD;
                 socket.queue.push_back((packet.from, payload));

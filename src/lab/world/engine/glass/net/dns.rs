@@ -184,6 +184,9 @@ impl Net {
         let answer = match lookup.silent {
             Some(_) => Err(io::ErrorKind::TimedOut),
             None => {
+                if !self.dns.records.contains_key(&lookup.name) {
+                    self.dials.note_unknown_name(host, &lookup.name);
+                }
                 let ips = self.dns.answer(host, &lookup.name, cx.now, self.config.dns_ttl);
                 ips.ok_or(io::ErrorKind::NotFound)
             }
