@@ -45,6 +45,7 @@ const KINDS: [(Kind, &str); 9] = [
 
 impl<'s> Cluster<'s> {
     /// As [`Sim::steps`](crate::Sim::steps), with the steps of Kubernetes too, such as `taint` and `delete_pod`.
+    #[track_caller]
     pub fn steps(&self, steps: &str) {
         self.sim.steps_with(steps, Some(self.inner.carrier()));
     }

@@ -35,11 +35,12 @@ const TEST_HOST: &str = "test";
 impl Cluster {
     /// A storm of the default kinds, without these. A restore loses acknowledged writes, so it is no default.
     pub fn storm_without(&self, sim: &Sim, names: &[&str], lasts: Duration) {
-        self.start_storm(sim, &Sim::kinds_without(&self.own_kinds(), &[names, &["restore_volumes"]].concat()), lasts);
+        let left_out = [names, &["restore_volumes"]].concat();
+        self.start_storm(sim, &Sim::kinds_without(&self.own_kinds(), &left_out), &left_out, lasts);
     }
 
     pub fn storm_named(&self, sim: &Sim, names: &[&str], lasts: Duration) {
-        self.start_storm(sim, &Sim::kinds_named(&self.own_kinds(), names), lasts);
+        self.start_storm(sim, &Sim::kinds_named(&self.own_kinds(), names), &[], lasts);
     }
 
     fn own_kinds(&self) -> Vec<&'static str> {
@@ -78,7 +79,7 @@ impl Cluster {
         pods.iter().map(|pod| host_of(&pod.namespace, &pod.name)).collect()
     }
 
-    fn start_storm(&self, sim: &Sim, kinds: &[&'static str], lasts: Duration) {
+    fn start_storm(&self, sim: &Sim, kinds: &[&'static str], left_out: &[&str], lasts: Duration) {
         let spared = sim.spared_in_storms();
         let all_pods = self.names("pods");
         let is_exposed = |set: &String| !all_pods.iter().any(|pod| pod.starts_with(&format!("{set}-")) && spared(pod));
@@ -127,6 +128,7 @@ impl Cluster {
 
         sim.storm_on_cluster(ClusterStorm {
             kinds,
+            left_out,
             lasts,
             density: DENSITY,
             draw: &draw,

@@ -15,6 +15,7 @@ use super::failure::{Evidence, Failure, FailureKind, end_as_void};
 use super::gaps::{Gap, Gaps};
 use super::machine::Machine;
 use super::past::{PastFault, Restore};
+use super::storm::Spared;
 use super::tell::mistake;
 use super::{Host, Sim, TEST};
 use crate::base::{HostId, SimTime};
@@ -57,6 +58,8 @@ struct Findings {
     last_start_of_fault: SimTime,
     past_faults: Vec<PastFault>,
     restores: Vec<Restore>,
+    /// Tells the servers of which any one may lose its disk without any harm to the system.
+    is_redundant: Option<Spared>,
     /// Whether a kernel runs programs, whose calls a fault can slow down.
     has_processors: bool,
     slownesses: Vec<Slowness>,
@@ -113,9 +116,19 @@ impl Reporter {
         self.0.borrow_mut().restores.push(restore);
     }
 
-    /// The restores that have put a volume back.
+    /// From now on restores excuse no loss, as long as all of them have hit one server that this function picks.
+    pub fn set_redundant_servers(&self, is_redundant: Spared) {
+        self.0.borrow_mut().is_redundant = Some(is_redundant);
+    }
+
+    /// The restores that have put a volume back, and that may excuse a loss.
     pub fn restores(&self) -> Vec<Restore> {
-        self.0.borrow().restores.clone()
+        let Findings { restores, is_redundant, .. } = &*self.0.borrow();
+
+        let must_be_survived = |restore: &Restore| {
+            restore.target == restores[0].target && is_redundant.as_ref().is_some_and(|picks| picks(&restore.target))
+        };
+        if restores.iter().all(must_be_survived) { Vec::new() } else { restores.clone() }
     }
 
     /// Says that programs make system calls, so that storms draw `slow_cpu`.

@@ -145,7 +145,7 @@ impl Sim {
             self.storms.borrow().spare_dependency(&mut act, course.on_pods);
             self.storms.borrow_mut().steps[index] = Planned::Act(act.clone());
         }
-        let is_of_storm = !self.storms.borrow().own_places.contains(&index);
+        let is_of_storm = !self.storms.borrow().own_steps.contains_key(&index);
         self.storms.borrow_mut().tally.due += u64::from(is_of_storm);
         self.probe(&act);
 

@@ -217,15 +217,14 @@ impl Sim {
 
     /// As [`Self::full_storm`], without the kinds of these names, such as `"clock_jump"` or `"power_loss"`.
     pub fn full_storm_without(&self, names: &[&str], lasts: Duration) {
-        self.storms.borrow_mut().left_out = names.iter().map(ToString::to_string).collect();
-        self.storm_on_hosts(&Self::kinds_without(&KINDS.map(|(_, name)| name), names), lasts, true);
+        self.storm_on_hosts(&Self::kinds_without(&KINDS.map(|(_, name)| name), names), names, lasts, true);
     }
 
     /// As [`Self::full_storm`], with the kinds of these names only. It also knows those that no other storm draws: `"clock_step"`,
     /// `"connect_fails"`, `"disk_read_only"`, `"dns"`, `"hold"` and `"restore_volumes"`.
     pub fn storm_named(&self, names: &[&str], lasts: Duration) {
         self.expect_kinds(names);
-        self.storm_on_hosts(&Self::kinds_named(&KINDS.map(|(_, name)| name), names), lasts, true);
+        self.storm_on_hosts(&Self::kinds_named(&KINDS.map(|(_, name)| name), names), &[], lasts, true);
     }
 
     /// Lets each later full storm, also that of a cluster, draw these kinds too. With `"clock_step"`, some steps of clocks stay after the storm.
@@ -259,7 +258,7 @@ impl Sim {
 
     /// As [`Self::full_storm`], with the kinds of [`Kind`] only. It stops no host that is added later.
     pub fn storm(&self, lasts: Duration) {
-        self.storm_on_hosts(&KINDS.map(|(_, name)| name), lasts, false);
+        self.storm_on_hosts(&KINDS.map(|(_, name)| name), &[], lasts, false);
     }
 
     /// A storm of these kinds only. Each seed uses a random subset of them.
@@ -268,7 +267,7 @@ impl Sim {
         let names = Vec::from_iter(chosen.map(|(_, name)| *name));
 
         self.expect_kinds(&names);
-        self.storm_on_hosts(&names, lasts, false);
+        self.storm_on_hosts(&names, &[], lasts, false);
     }
 
     /// The hosts without a program or a container on which a client runs now.
@@ -283,7 +282,7 @@ impl Sim {
         names
     }
 
-    fn storm_on_hosts(&self, kinds: &[&'static str], lasts: Duration, full: bool) {
+    fn storm_on_hosts(&self, kinds: &[&'static str], left_out: &[&str], lasts: Duration, full: bool) {
         let targets = Targets::of(self, full);
         if targets.servers.is_empty() && !kinds.is_empty() {
             mistake("a storm needs hosts: add a server before it, with `guest::server` or `sim.host`");
@@ -295,6 +294,7 @@ impl Sim {
         self.start_storm(Storm {
             cast: full.then(|| targets.cast(self)),
             kinds,
+            left_out,
             lasts,
             density: DENSITY,
             draw: &|kind, rng, lasting| targets.draw(kind, rng, lasting, aimed),

@@ -77,7 +77,7 @@ impl Sim {
         match origin.step {
             Some(index) => {
                 let storms = &mut *self.storms.borrow_mut();
-                storms.tally.effective += u64::from(is_fault && !storms.own_places.contains(&index));
+                storms.tally.effective += u64::from(is_fault && !storms.own_steps.contains_key(&index));
                 storms.results[index].has_acted = true;
             }
             None => self.acted.borrow_mut().entry(origin.kind).or_default().1 += effects,

@@ -29,7 +29,7 @@ impl Sim {
         }
 
         // A client must tolerate errors in a storm, and during written steps. A test that injects single faults may well expect a refusal.
-        if storms.tally.planned > 0 || !storms.own_places.is_empty() {
+        if storms.tally.planned > 0 || !storms.own_steps.is_empty() {
             self.require_connections();
         }
     }

@@ -18,6 +18,8 @@ const KUBECTL: &str = "kubectl";
 pub struct ClusterStorm<'a> {
     /// Names of the cluster's own kinds and of the registry's.
     pub kinds: &'a [&'static str],
+    /// Names of the kinds that the user has ruled out.
+    pub left_out: &'a [&'a str],
     /// All its faults end within this time.
     pub lasts: Duration,
     /// Faults come so many times as often.
@@ -36,7 +38,7 @@ impl Sim {
     /// Starts a storm on the pods of a cluster.
     #[doc(hidden)]
     pub fn storm_on_cluster(&self, storm: ClusterStorm<'_>) {
-        let ClusterStorm { kinds, lasts, density, draw, nodes, pods, carrier } = storm;
+        let ClusterStorm { kinds, left_out, lasts, density, draw, nodes, pods, carrier } = storm;
 
         let drawn = pods();
         let peer = |of: &str, rng: &mut Stream| {
@@ -55,6 +57,7 @@ impl Sim {
         let aim: Aim = Rc::new(move |sim, fault, rng| sim.aim_at_pods(fault, &known, pods(), rng));
         self.start_storm(Storm {
             kinds,
+            left_out,
             lasts,
             density,
             draw,

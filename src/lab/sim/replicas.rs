@@ -2,11 +2,14 @@
 //!
 //! Each has a random stream of its own, so it changes no other fault of a seed.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use super::Sim;
 use super::shapes::Episode;
 use super::step::{Act, Detail};
+use super::storm::Spared;
+use super::tell::mistake;
 use super::volumes::EMPTY_SNAPSHOT;
 use crate::base::Stream;
 use crate::harness::inject::kinds::Kind;
@@ -26,23 +29,34 @@ impl Sim {
     /// Says that the system keeps its promises if one server comes back with an empty disk, or with an older one.
     /// Half of the seeds then add that to the next full storm, often after a long absence.
     pub fn must_survive_disk_loss(&self) {
-        let storms = &mut *self.storms.borrow_mut();
-        storms.loses_disk = true;
-        storms.must_lose_disk = true;
+        if self.storms.borrow().enumerated.is_some() {
+            mistake("an enumeration takes no disk; call `must_survive_disk_loss` in a test without `enumerate`");
+        }
+
+        self.storms.borrow_mut().must_lose_disk = true;
+        self.let_storm_take_disk(Rc::new(|_| true));
+    }
+
+    /// Lets the next full storm take the disk of one of the servers that this function picks.
+    #[doc(hidden)]
+    pub fn let_storm_take_disk(&self, may_lose_disk: Spared) {
+        self.storms.borrow_mut().may_lose_disk = Some(may_lose_disk);
     }
 }
 
 /// Whether a storm with these kinds may turn its partitions into refusals.
-pub(super) fn may_refuse(kinds: &[&str], unwanted: &[String]) -> bool {
-    kinds.contains(&ResetConnections::NAME) && unwanted.iter().all(|kind| kind != ConnectFails::NAME)
+pub(super) fn may_refuse(kinds: &[&str], left_out: &[&str]) -> bool {
+    kinds.contains(&ResetConnections::NAME) && !left_out.contains(&ConnectFails::NAME)
 }
 
 /// Lets half of the partitions reject, as a firewall or a proxy does. Programs take other paths when errors come at once.
-pub(super) fn refuse_some(faults: &mut Timed, rng: &mut Stream) {
+pub(super) fn refuse_some(faults: &mut Timed, on_pods: bool, rng: &mut Stream) {
     let is_cut = |act: &Act| act.kind.name == Partition::NAME && act.direction == Direction::Both;
 
     for (_, episode) in faults {
-        if !episode.acts.iter().all(is_cut) || rng.ratio(1, 2) {
+        // A single fault on pods must stay free to pick other targets, since the pods of a Deployment get new names.
+        let is_of_servers = !on_pods || episode.keeps_targets && !episode.acts.iter().any(Act::hits_api_server);
+        if !is_of_servers || !episode.acts.iter().all(is_cut) || rng.ratio(1, 2) {
             continue;
         }
 

@@ -1,7 +1,7 @@
 //! A test's storms: the harness's generator draws them as a plan, or a plan file gives them.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use super::Sim;
 use super::course::{Carrier, Course, Resolver, StepResult, end_within};
 use super::dependencies::Restarts;
 use super::enumerated::Enumerated;
+use super::own_steps::Written;
 use super::replicas::{self, Timed};
 use super::shapes::{Cast, Role, Shapes};
 use super::step::{Act, Damage, Detail, Moment, Planned};
@@ -30,6 +31,8 @@ pub type Draw<'a> = &'a dyn Fn(&str, &mut Stream, Span) -> Option<Act>;
 
 pub(super) struct Storm<'a> {
     pub kinds: &'a [&'static str],
+    /// The kinds that the user has ruled out. No drawn fault is turned into one of them.
+    pub left_out: &'a [&'a str],
     pub lasts: Duration,
     pub density: u32,
     pub draw: Draw<'a>,
@@ -71,14 +74,12 @@ pub(crate) struct Storms {
     pub dependencies: Option<Spared>,
     /// The kinds that the user has ruled out. No fault of a dependency is replaced by one of them.
     pub unwanted_kinds: Vec<String>,
-    /// The kinds that the storm which begins now leaves out.
-    pub left_out: Vec<String>,
-    /// Whether the next full storm may take the disk of one server.
-    pub loses_disk: bool,
-    /// Whether the test has asked for that, so that some seed must show it.
+    /// Tells the servers of which the next full storm may take the disk of one.
+    pub may_lose_disk: Option<Spared>,
+    /// Whether a Rust test has asked for that, so that some seed must show it.
     pub must_lose_disk: bool,
-    /// The places of the steps that the test has written itself.
-    pub own_places: BTreeSet<usize>,
+    /// The steps that the test has written itself, by their places.
+    pub own_steps: BTreeMap<usize, Written>,
     /// Tells the servers that may exit while a fault holds one of their peers down. Without it, all may.
     pub may_exit_after_peer: Option<Spared>,
     /// The steps of the storms so far. Those that have struck name the hosts that they hit.
@@ -120,7 +121,8 @@ impl Storms {
 }
 
 impl Sim {
-    pub(super) fn start_storm(&self, Storm { kinds, lasts, density, draw, aim, carrier, on_pods, cast }: Storm<'_>) {
+    pub(super) fn start_storm(&self, storm: Storm<'_>) {
+        let Storm { kinds, left_out, lasts, density, draw, aim, carrier, on_pods, cast } = storm;
         let mut storms = self.storms.borrow_mut();
         let mut steps = Vec::new();
         if storms.count > 0 {
@@ -137,8 +139,7 @@ impl Sim {
 
         let servers = cast.as_ref().map(|cast| cast.servers.clone());
         let exposed = cast.as_ref().map(|cast| cast.exposed.clone()).unwrap_or_default();
-        let left_out = std::mem::take(&mut storms.left_out);
-        let loses_disk = cast.is_some() && !on_pods && std::mem::take(&mut storms.loses_disk);
+        let may_lose_disk = storms.may_lose_disk.take_if(|_| cast.is_some());
         let written;
         let mut aimed_again = BTreeSet::new();
         if let Some(plan) = &storms.replay {
@@ -193,12 +194,13 @@ impl Sim {
             let mut faults = varied(&generator, &drawing, &storms.variation, self.now() - first_began + opening);
 
             // The usual failures of an application's dependencies have a refusal already.
-            let has_replicas = !on_pods && exposed.len() > 1 && storms.dependencies.is_none();
-            if has_replicas && storms.faults_per_minute.is_none() && replicas::may_refuse(&kinds, &left_out) {
-                replicas::refuse_some(&mut faults, &mut seed.stream("refusals", 0));
+            let has_replicas = exposed.len() > 1 && storms.dependencies.is_none();
+            if has_replicas && storms.faults_per_minute.is_none() && replicas::may_refuse(&kinds, left_out) {
+                replicas::refuse_some(&mut faults, on_pods, &mut seed.stream("refusals", 0));
             }
-            if loses_disk {
-                faults.extend(replicas::lose_disk(&exposed, lasting, &mut seed.stream("lost disk", 0)));
+            if let Some(may_lose_disk) = may_lose_disk {
+                let losers = Vec::from_iter(exposed.iter().filter(|server| may_lose_disk(server)).cloned());
+                faults.extend(replicas::lose_disk(&losers, lasting, &mut seed.stream("lost disk", 0)));
             }
 
             let mut restarts = Restarts::new(&storms, &exposed, seed.stream("restarts", 0));

@@ -162,6 +162,32 @@ fn each_fault_keeps_what_kubernetes_keeps() {
     });
 }
 
+/// It takes a refusal for the death of its peer, which never dies here.
+fn trusts_refusals() -> io::Result<()> {
+    std::thread::spawn(serve);
+
+    loop {
+        for address in "web:80".to_socket_addrs().into_iter().flatten() {
+            let error = TcpStream::connect_timeout(&address, SEC).err().map(|error| error.kind());
+            assert_ne!(error, Some(io::ErrorKind::ConnectionRefused), "a peer has refused");
+        }
+        std::thread::sleep(SEC);
+    }
+}
+
+#[test]
+fn some_partitions_of_pods_refuse() {
+    seeds(0..20).shrink_for(Duration::ZERO).catch_failure("a peer has refused", |sim| {
+        let cluster = Cluster::new(sim, 3);
+        cluster.register("example/web", trusts_refusals);
+        cluster.apply(MANIFEST);
+        settle(sim, &cluster, 1);
+
+        cluster.storm_named(&["partition", "reset_connections"], 30 * SEC);
+        sim.run_for(30 * SEC);
+    });
+}
+
 #[test]
 fn the_set_comes_back_after_a_storm() {
     seeds(0..3).run(|sim| {
