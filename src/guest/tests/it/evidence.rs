@@ -1,12 +1,12 @@
 //! The passes that prove nothing, each beside its twin that does.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::{park, sleep};
 
 use stormglass_guest::{self as guest, Guest, Sim, seeds};
 
-use crate::{SEC, fails_with};
+use crate::{SEC, accept_and_close, fails_with};
 
 /// Asserts that every seed passes, and that the test fails all the same.
 pub fn is_vacuous(part: &str, test: impl Fn(&Sim) + Sync) {
@@ -20,17 +20,19 @@ pub fn is_vacuous(part: &str, test: impl Fn(&Sim) + Sync) {
 }
 
 fn listen() {
-    TcpListener::bind("0.0.0.0:7000").unwrap().incoming().for_each(drop);
+    accept_and_close(&TcpListener::bind("0.0.0.0:7000").unwrap());
+}
+
+fn dial_often() {
+    for _ in 0..20 {
+        let _may_fail = TcpStream::connect(std::env::args().nth(1).unwrap());
+        sleep(SEC / 5);
+    }
 }
 
 fn tolerant_client(sim: &Sim, address: &str) {
     guest::server(sim, "store", listen);
-    Guest::new().args([address]).background(sim, "client", || {
-        for _ in 0..20 {
-            let _may_fail = TcpStream::connect(std::env::args().nth(1).unwrap());
-            sleep(SEC / 5);
-        }
-    });
+    Guest::new().args([address]).background(sim, "client", dial_often);
     sim.steps("[wait: 1s, kill: {target: store, restart_after: 1s}]");
 }
 
@@ -41,7 +43,52 @@ fn a_client_with_a_wrong_port_is_no_pass() {
 
 #[test]
 fn a_client_with_a_wrong_name_is_no_pass() {
-    is_vacuous("nobody has tried to connect", |sim| tolerant_client(sim, "shop:7000"));
+    is_vacuous("of `client`, which looked up the unknown name \"shop\"", |sim| {
+        Guest::new().args(["store:7000"]).background(sim, "peer", dial_often);
+        tolerant_client(sim, "shop:7000");
+    });
+}
+
+#[test]
+fn a_server_without_a_client_is_no_pass() {
+    is_vacuous("nobody has tried to connect", |sim| {
+        guest::server(sim, "store", listen);
+        sim.steps("[wait: 1s, kill: store]");
+    });
+}
+
+/// The server has a TCP port too, which nobody needs.
+fn client_of_datagrams(sim: &Sim, address: &str) {
+    guest::server(sim, "store", || {
+        let _socket = UdpSocket::bind("0.0.0.0:7000").unwrap();
+        listen();
+    });
+    Guest::new().args([address]).background(sim, "client", || {
+        let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
+        for _ in 0..20 {
+            let _may_fail = socket.send_to(b"ping", std::env::args().nth(1).unwrap());
+            sleep(SEC / 5);
+        }
+    });
+    sim.steps("[wait: 1s, kill: {target: store, restart_after: 1s}]");
+}
+
+#[test]
+fn a_client_whose_datagrams_arrive_passes() {
+    seeds(0..3).run(|sim| client_of_datagrams(sim, "store:7000"));
+}
+
+#[test]
+fn a_client_whose_datagrams_reach_no_socket_is_no_pass() {
+    is_vacuous("of `client`, which dialled", |sim| client_of_datagrams(sim, "store:7001"));
+}
+
+#[test]
+fn a_step_that_is_written_twice_must_act_twice() {
+    is_vacuous("(entry 3 at src/guest/tests/it/evidence.rs:", |sim| {
+        guest::server(sim, "store", park);
+        sim.steps("[wait: 1s, kill: store, kill: store]");
+    });
 }
 
 #[test]

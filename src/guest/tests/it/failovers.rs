@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use stormglass_guest::{self as guest, Seeds, Sim};
 
-use crate::{MS, SEC};
+use crate::{MS, SEC, accept_and_close};
 
 const MEMBERS: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -46,7 +46,7 @@ fn next_number((): ()) -> u32 {
 /// A member leads once it reaches no member with a lower name.
 fn member() {
     let listener = TcpListener::bind("0.0.0.0:7000").unwrap();
-    thread::spawn(move || listener.incoming().for_each(drop));
+    thread::spawn(move || accept_and_close(&listener));
 
     let own = std::env::var("HOSTNAME").unwrap();
     sleep(SEC / 2);
@@ -94,10 +94,42 @@ fn steps_restore_an_older_disk_and_an_empty_one() {
     });
 }
 
-/// The failure is found again from its plan, which must have the storm's faults and none of the test's own.
+/// The plan of a test that must fail with this text. None in the child process of a seed.
+fn plan_of_failure(expected: &str, test: impl Fn(&Sim) + Sync) -> Option<String> {
+    let failures = tempfile::tempdir().unwrap();
+    seeds(20).failures(failures.path()).catch_failure(expected, test);
+    if std::env::var_os("STORMGLASS_ANSWER").is_some() {
+        return None;
+    }
+
+    let of_test = failures.path().join("stormglass-guest").join(thread::current().name()?.replace("::", "."));
+    let folder = fs::read_dir(of_test).unwrap().flatten().find(|entry| entry.path().is_dir()).unwrap();
+    let plan = folder.path().join(folder.file_name()).with_extension("yaml");
+    Some(fs::read_to_string(plan).unwrap())
+}
+
+#[test]
+fn a_storm_aims_at_a_role() {
+    let plan = plan_of_failure("the storm is over", |sim| {
+        sim.role("leader", "became leader");
+        for name in MEMBERS {
+            guest::server(sim, name, member);
+        }
+
+        // A single storm may have too few faults for one of them to hit the role.
+        for _ in 0..10 {
+            sim.storm_named(&["kill"], 10 * SEC);
+        }
+        panic!("the storm is over");
+    });
+
+    let Some(plan) = plan else { return };
+    assert!(plan.contains("target: leader"), "{plan}");
+}
+
 #[test]
 fn the_steps_of_a_test_stay_out_of_its_plan() {
-    guest::seeds(0..20).catch_failure("starts: 3", |sim| {
+    let plan = plan_of_failure("starts: 3", |sim| {
         guest::server(sim, "n1", || {
             let starts = guest::recall("starts").unwrap_or(0) + 1;
             guest::remember("starts", &starts);
@@ -105,16 +137,19 @@ fn the_steps_of_a_test_stay_out_of_its_plan() {
             park();
         });
 
-        sim.steps("[wait: 1s, kill: {target: n1, restart_after: 1s}, wait: 2s]");
+        sim.steps("[wait: 1s, power_loss: {target: n1, restart_after: 1s}, wait: 2s]");
         sim.storm_named(&["kill"], 5 * SEC);
         sim.run_for(6 * SEC);
     });
+
+    let Some(plan) = plan else { return };
+    assert!(plan.contains("- kill") && !plan.contains("power_loss"), "{plan}");
 }
 
 /// It takes a refusal for the death of its peer, which never dies here.
 fn trusts_refusals() {
     let listener = TcpListener::bind("0.0.0.0:7000").unwrap();
-    thread::spawn(move || listener.incoming().for_each(drop));
+    thread::spawn(move || accept_and_close(&listener));
 
     sleep(SEC);
     loop {

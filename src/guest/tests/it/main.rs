@@ -29,6 +29,7 @@ mod syscalls;
 mod threads;
 mod tokio_programs;
 
+use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -45,6 +46,13 @@ fn on_threads(count: u64, work: impl Fn(u64) + Sync) {
             scope.spawn(move || work(number));
         }
     });
+}
+
+/// Accepts each connection, and closes it at once.
+fn accept_and_close(listener: &TcpListener) {
+    for connection in listener.incoming() {
+        drop(connection);
+    }
 }
 
 /// Asserts that the test fails, and that its message has all these parts.
