@@ -14,8 +14,15 @@ fn build_flags(arguments: &[String]) -> Vec<String> {
     let mut flags = Vec::new();
     let mut rest = arguments.iter().take_while(|word| *word != "--");
 
+    // The `--profile` of nextest names settings of its own.
+    let is_nextest = arguments.get(1).is_some_and(|command| command == "nextest");
+    let profile_flag = if is_nextest { "--cargo-profile" } else { "--profile" };
+
     while let Some(word) = rest.next() {
-        if FEATURES.contains(&word.as_str()) {
+        if let Some(attached) = word.strip_prefix(profile_flag) {
+            let profile = attached.strip_prefix('=').or_else(|| rest.next().map(String::as_str));
+            flags.extend(profile.map(|profile| format!("--profile={profile}")));
+        } else if FEATURES.contains(&word.as_str()) {
             flags.extend([word].into_iter().chain(rest.next()).cloned());
         } else if SWITCHES.contains(&word.as_str()) || FEATURES.iter().any(|flag| word.starts_with(flag)) {
             flags.push(word.clone());
@@ -45,10 +52,24 @@ pub(super) fn of_plan(test: &str, plan: &Path) -> String {
 mod tests {
     use super::*;
 
+    fn flags_of(line: &str) -> Vec<String> {
+        build_flags(&Vec::from_iter(line.split(' ').map(String::from)))
+    }
+
     #[test]
     fn a_replay_builds_the_features_that_the_test_had() {
         let line = "cargo test -p db --features slow,tls -Fraft --release --jobs 2 night -- --all-features";
-        let arguments = Vec::from_iter(line.split(' ').map(String::from));
-        assert_eq!(build_flags(&arguments), ["--features", "slow,tls", "-Fraft", "--release"]);
+        assert_eq!(flags_of(line), ["--features", "slow,tls", "-Fraft", "--release"]);
+    }
+
+    #[test]
+    fn a_replay_builds_with_the_profile_of_cargo() {
+        for line in [
+            "cargo test --profile fast night",
+            "cargo test --profile=fast night",
+            "cargo-nextest nextest run --profile ci --cargo-profile fast",
+        ] {
+            assert_eq!(flags_of(line), ["--profile=fast"], "{line}");
+        }
     }
 }

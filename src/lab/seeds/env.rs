@@ -58,10 +58,14 @@ pub(super) fn parsed<T: FromStr<Err: Display>>(name: &str) -> Option<T> {
 /// When the clocks of a seed begin. At the next midnight in UTC, a certificate of today is valid, and all of today's runs
 /// of a seed are the same.
 pub(super) fn date() -> u64 {
+    let now = || SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
+    parsed(DATE).unwrap_or_else(|| next_midnight(now()))
+}
+
+pub(super) const fn next_midnight(unix_seconds: u64) -> u64 {
     const DAY: u64 = 24 * 3600;
 
-    let now = || SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
-    parsed(DATE).unwrap_or_else(|| (now() / DAY + 1) * DAY)
+    (unix_seconds / DAY + 1) * DAY
 }
 
 /// Empty unless cargo has started this test. The process of a seed has the test's own process between it and cargo.

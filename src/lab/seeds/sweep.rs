@@ -122,10 +122,15 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// A test of a planted bug is meant to fail, and so are its plans.
     fn run_plans(&self) -> Result<(), Failed> {
-        let folder = self.seeds.plans.as_deref().filter(|_| self.test.expected.is_none());
-        folder.map_or(Ok(()), |folder| regressions::run(&self.test, folder))
+        let Some(folder) = &self.seeds.plans else { return Ok(()) };
+
+        if self.test.expected.is_some() {
+            return Err(Failed::Void(
+                "the plans of `plans` must pass, so use it with `run`, and not with `catch`".into(),
+            ));
+        }
+        regressions::run(&self.test, folder)
     }
 
     fn explore(&self, explored: &mut Explored) -> Result<(), String> {

@@ -71,6 +71,31 @@ fn a_missing_folder_of_plans_is_no_pass() {
     assert!(matches!(result, Err(Failed::Void(_))), "{result:?}");
 }
 
+#[test]
+fn plans_are_refused_where_a_failure_is_expected() {
+    let Some(result) = seeds(0..1).plans(folder_with(STORED)).carry_out(&must_not_restart, Some("")) else { return };
+    assert!(matches!(&result, Err(Failed::Void(said)) if said.contains("with `run`")), "{result:?}");
+}
+
+#[test]
+fn an_enumeration_does_not_pass_for_the_loss_of_a_disk() {
+    let test = |sim: &Sim| {
+        sim.must_survive_disk_loss();
+        must_not_restart(sim);
+    };
+    let Some(result) = seeds(0..1).enumerate().carry_out(&test, None) else { return };
+    assert!(matches!(&result, Err(Failed::Void(said)) if said.contains("takes no disk")), "{result:?}");
+}
+
+#[test]
+fn the_clocks_of_a_seed_begin_at_the_next_midnight() {
+    const MIDNIGHT: u64 = 1_799_539_200;
+
+    for now in [MIDNIGHT - 24 * 3600, MIDNIGHT - 1] {
+        assert_eq!(env::next_midnight(now), MIDNIGHT);
+    }
+}
+
 /// A third of the seeds show heads, and a third tails.
 fn toss(sim: &Sim) -> Result<(), &'static str> {
     [Ok(()), Err("heads"), Err("tails")][sim.chance("coin").below(3) as usize]
