@@ -83,7 +83,7 @@ impl Application {
             }
         }
 
-        let (effect, outcome) = runs.into_iter().max_by_key(|(effect, _)| effect.severity()).unzip();
+        let (effect, outcome) = Effect::worst(runs).unzip();
         let replay = outcome.filter(|run| !run.trace_hash().is_empty()).and_then(|run| self.save(failure, &run));
         Ok(cell(effect.unwrap_or(Effect::NotRun { why: "it has no seed".into() }), replay))
     }

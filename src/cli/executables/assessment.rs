@@ -63,8 +63,20 @@ impl Effect {
         matches!(self, Self::NotRun { .. } | Self::Recovered { has_failed_test: false, .. })
     }
 
+    /// The worst of the runs of one cell. It shows a loss of any of them, also if another one had the longest outage.
+    pub fn worst<Run>(runs: Vec<(Self, Run)>) -> Option<(Self, Run)> {
+        let has_any_lost_data =
+            runs.iter().any(|(effect, _)| matches!(effect, Self::Recovered { has_lost_data: true, .. }));
+        let mut worst = runs.into_iter().max_by_key(|(effect, _)| effect.severity())?;
+
+        if let Self::Recovered { has_lost_data, .. } = &mut worst.0 {
+            *has_lost_data = has_any_lost_data;
+        }
+        Some(worst)
+    }
+
     /// It orders the runs of one cell.
-    pub fn severity(&self) -> (bool, Option<Verdict>, u64) {
+    fn severity(&self) -> (bool, Option<Verdict>, u64) {
         match self {
             Self::NotRun { .. } => (false, None, 0),
             Self::Recovered { outage_ms, .. } => (false, Some(Verdict::Pass), *outage_ms),
@@ -253,5 +265,24 @@ impl Assessment {
             cases.push(ci::Case { group: "assess".into(), name: "any failure".into(), failure });
         }
         ci::junit_with_output(&cases, "figures", &self.text(Paint::PLAIN))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cell_shows_the_longest_outage_and_a_loss_of_another_seed() {
+        let recovered = |outage_ms, has_lost_data| Effect::Recovered {
+            outage_ms,
+            is_after_failover: false,
+            has_failed_test: true,
+            has_lost_data,
+        };
+
+        let (effect, seed) = Effect::worst(vec![(recovered(1000, true), 0), (recovered(9000, false), 1)]).unwrap();
+        assert_eq!(effect.in_brief(), "9.0 s, data lost");
+        assert_eq!(seed, 1);
     }
 }
