@@ -30,6 +30,25 @@ impl Play<'_> {
         order.steps.iter().flatten().map(aim).collect()
     }
 
+    /// A restore excuses what it has taken, unless the scenario says that the system must survive it.
+    pub(super) fn excuse_restores(&self) {
+        self.kernel().reports().excuse_restores();
+
+        if let Some(is_redundant) = self.scenario.redundant_servers() {
+            self.session.sim.reporter().set_redundant_servers(is_redundant);
+        }
+    }
+
+    /// Call it after the boot, whose storm would take a disk that has no data yet.
+    pub(super) fn let_storm_take_disk(&self, order: &Order) {
+        let has_storm = order.has_storm && self.scenario.storm.is_some();
+
+        if let Some(is_redundant) = self.scenario.redundant_servers().filter(|_| has_storm) {
+            self.session.sim.let_storm_take_disk(is_redundant);
+            self.session.sim.expect_kinds(&["restore_volumes"]);
+        }
+    }
+
     /// `drawn_for` shortens the storm.
     pub(super) fn start_faults(&self, order: &Order, steps: &[Planned], lasting: Duration, drawn_for: Option<Span>) {
         // A step may name the host of a check, which does not exist yet. Pods get their hosts in the same order in a storm and in its plan.

@@ -159,7 +159,7 @@ impl<'s> Play<'s> {
             self.session.phase("boot");
             self.kernel().reports().declare(self.scenario.isolation);
 
-            self.kernel().reports().excuse_restores();
+            self.excuse_restores();
             self.kernel()
                 .reports()
                 .sdk
@@ -295,6 +295,7 @@ impl<'s> Play<'s> {
             if order.small.is_some() {
                 self.survey_next_storm();
             }
+            self.let_storm_take_disk(order);
             self.start_faults(
                 order,
                 others,

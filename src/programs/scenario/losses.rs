@@ -1,6 +1,8 @@
-//! The key `may_lose`: the servers whose losses the user accepts, as far as their settings allow those.
+//! The keys about lost data. `may_lose` names the servers whose losses the user accepts, as far as their settings allow
+//! those. `must_survive_disk_loss` names those whose disks the system can do without.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use stormglass_kernel::runtime::matches;
 
@@ -16,6 +18,12 @@ impl Scenario {
     /// The name by which `may_lose` knows a host.
     pub(crate) fn service_or_host<'a>(&'a self, host: &'a str) -> &'a str {
         self.deployment.service_of(host).unwrap_or(host)
+    }
+
+    /// Tells the hosts that `must_survive_disk_loss` names. None without that key.
+    pub(crate) fn redundant_servers(&self) -> Option<Rc<impl Fn(&str) -> bool + use<>>> {
+        let patterns = self.must_survive_disk_loss.as_ref()?.names().to_vec();
+        Some(Rc::new(move |host: &str| patterns.iter().any(|pattern| matches(pattern, host))))
     }
 
     pub(super) fn validate_may_lose(&self) -> Result<(), String> {

@@ -90,6 +90,9 @@ pub struct Scenario {
     /// The services or sets of pods that must not exit while a peer is down, whatever their restart policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) must_survive: BTreeSet<String>,
+    /// The servers or pods of which any one may come back with an empty or an older disk. Storms do that, and it excuses no loss.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) must_survive_disk_loss: Option<Hosts>,
     /// The services, or on Kubernetes the images, whose containers may exit with an error.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) may_crash: BTreeSet<String>,

@@ -79,3 +79,48 @@ fn shards_merge_only_if_they_have_mounted_the_same_code() {
     place.exits(0, &shard("2/2"));
     assert_has(&place.exits(13, "merge app/found"), &["shards of different scenarios, images or mounted files"]);
 }
+
+/// The one server of this scenario cannot outlive its disk.
+fn lone_log(faults: &str, more: &str) -> Place {
+    let scenario = super::LOG.replace("storm: {only: [power_loss, freeze]}", faults).replace("for: 30s", "for: 4s");
+    Place::new(&format!("{scenario}{more}"))
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_storm_takes_a_disk_only_if_the_scenario_says_so() {
+    const STORM: &str = "storm: {only: [freeze]}";
+
+    lone_log(STORM, "").exits(0, "run s.yaml --seeds 0..8");
+    let told = lone_log(STORM, "must_survive_disk_loss: db").exits(10, "run s.yaml --seeds 0..8");
+    assert_has(&told, &["restore_volumes"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_disk_whose_loss_must_be_survived_excuses_nothing() {
+    const STEPS: &str = "steps: [wait: 2s, restore_volumes: {target: db, name: empty}]";
+
+    lone_log(STEPS, "").exits(20, "run s.yaml");
+    lone_log(STEPS, "must_survive_disk_loss: db").exits(10, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn no_system_must_survive_the_loss_of_two_disks() {
+    let restored = |targets: &str| {
+        let steps = format!("steps: [wait: 2s, restore_volumes: {{target: {targets}, name: empty}}]");
+        let scenario = lone_log(&steps, "must_survive_disk_loss: [db, idle]").read("s.yaml");
+        Place::new(&scenario.replace("servers:\n", "servers:\n  - {hosts: [idle], command: [sleep, '9999']}\n"))
+    };
+
+    restored("idle").exits(0, "run s.yaml");
+    restored("[idle, db]").exits(20, "run s.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_stored_plan_that_takes_a_disk_replays() {
+    assert_has(&Place::new(include_str!("plan-14.yaml")).exits(10, "run s.yaml"), &["restore_volumes"]);
+}
+
+#[test]
+fn must_survive_disk_loss_names_servers() {
+    assert_has(&Place::of_client("true", "must_survive_disk_loss: bd").exits(2, "run s.yaml"), &["no server `bd`"]);
+}
