@@ -23,6 +23,8 @@ pub struct Segment {
     pub end: u64,
     /// When it left.
     pub sent_at: SimTime,
+    /// Whether it is a prompt answer, and so has the only acknowledgement of its request.
+    pub carries_ack: bool,
 }
 
 /// Cursors are counts of bytes since the connection began.
@@ -49,6 +51,8 @@ pub struct Flow {
     pub last_arrival: SimTime,
     /// Until then the receiver holds its acknowledgement back, to send it with its answer.
     pub ack_delayed_until: SimTime,
+    /// A cut has taken that answer, so the sender waits for an acknowledgement again.
+    pub is_ack_lost: bool,
     /// The last trip there and back that was seen.
     pub round_trip: Duration,
     /// The sender waits for the receiver to read.
@@ -84,6 +88,7 @@ impl Flow {
             epoch: 0,
             last_arrival: SimTime::ZERO,
             ack_delayed_until: SimTime::ZERO,
+            is_ack_lost: false,
             round_trip: Duration::ZERO,
             stalled: false,
             update_sent: false,
@@ -194,6 +199,7 @@ impl Flow {
     /// An acknowledgement of all that arrived reaches the sender.
     pub fn ack(&mut self) {
         self.acked = self.delivered;
+        self.is_ack_lost = false;
         self.attempts = 0;
         if !self.recovering {
             self.disarm();

@@ -53,13 +53,25 @@ fn arm_at(cx: &mut Ctx<'_>, key: SlabKey, conn: &mut Conn, side: Side, due: SimT
     cx.at(due.max(cx.now), NetEvent::new(Kind::Retry, key, side, flow.timer));
 }
 
+/// Takes back the acknowledgement of what `sender` has last sent, since it has never reached that side.
+fn lose_ack(cx: &mut Ctx<'_>, tcp: &TcpConfig, key: SlabKey, conn: &mut Conn, sender: Side) {
+    let flow = &mut conn.flow[sender];
+    if flow.fin {
+        return;
+    }
+
+    flow.acked = flow.acked.min(flow.delivered - 1);
+    flow.is_ack_lost = true;
+    arm(cx, tcp, key, conn, sender, cx.now);
+}
+
 impl Net {
     /// Between hosts, lets the first packet of a message arrive before the rest, so that a read can be short.
     pub(crate) const fn split_messages(&mut self) {
         self.splits = true;
     }
 
-    /// Lets a machine that vanishes take with it the acknowledgement of a request that it has just received.
+    /// Lets the acknowledgement of a request wait for its answer, so that a power loss or a cut can take both.
     pub(crate) const fn delay_acknowledgements(&mut self) {
         self.delays_acks = true;
     }
@@ -73,6 +85,7 @@ impl Net {
         let link = conn.link[side];
         let splits = self.splits && link != LinkId::LOOPBACK;
         while !conn.flow[side].recovering {
+            let carries_ack = cx.now < conn.flow[1 - side].ack_delayed_until;
             let flow = &mut conn.flow[side];
             let limit = |first: bool| if first && splits { PACKET } else { self.config.tcp.segment };
             let (next, last_limit) =
@@ -103,7 +116,7 @@ impl Net {
                     let arrival = arrival.max(SimTime(flow.last_arrival.0 + 1));
                     flow.last_arrival = arrival;
                     flow.round_trip = (arrival - cx.now) * 2;
-                    flow.inflight.push_back(Segment { start: flow.sent, end, sent_at: cx.now });
+                    flow.inflight.push_back(Segment { start: flow.sent, end, sent_at: cx.now, carries_ack });
                     flow.sent = end;
                     cx.at(arrival, NetEvent::new(Kind::Segment, key, side, flow.epoch));
                     conn.flow[1 - side].ack_delayed_until = SimTime::ZERO;
@@ -117,6 +130,9 @@ impl Net {
                         arm_at(cx, key, conn, side, fast_due);
                     } else {
                         arm(cx, &self.config.tcp, key, conn, side, cx.now);
+                    }
+                    if carries_ack && cause == Cause::Blocked {
+                        lose_ack(cx, &self.config.tcp, key, conn, 1 - side);
                     }
                 }
             }
@@ -136,6 +152,9 @@ impl Net {
                 flow.recovering = true;
             }
             cx.note(conn.line(cause.what(), side, segment.end - segment.start));
+            if segment.carries_ack && cause == Cause::Blocked {
+                lose_ack(cx, &self.config.tcp, key, conn, 1 - side);
+            }
             return arm(cx, &self.config.tcp, key, conn, side, segment.sent_at);
         }
         let to = 1 - side;
@@ -194,9 +213,20 @@ impl Net {
         if room {
             conn.end[side].wake_writer();
         }
+
+        // Each segment acknowledges all that its sender has received.
+        let has_brought_ack = conn.flow[to].is_ack_lost;
+        if has_brought_ack {
+            conn.flow[to].recovering = false;
+            conn.flow[to].ack();
+            conn.end[to].wake_writer();
+        }
         if resumes {
             conn.flow[side].stalled = false;
             self.pump(cx, key, side);
+        }
+        if has_brought_ack {
+            self.pump(cx, key, to);
         }
         if fin {
             self.reap(key);
@@ -248,7 +278,8 @@ impl Net {
                 Ok(arrival) => {
                     let arrival = arrival.max(SimTime(flow.last_arrival.0 + 1));
                     flow.last_arrival = arrival;
-                    flow.inflight.push_back(Segment { start: flow.sent, end: flow.sent, sent_at: cx.now });
+                    let empty = Segment { start: flow.sent, end: flow.sent, sent_at: cx.now, carries_ack: false };
+                    flow.inflight.push_back(empty);
                     cx.at(arrival, NetEvent::new(Kind::Segment, key, side, flow.epoch));
                 }
                 Err(cause) => cx.note(conn.line(cause.what(), side, 0)),
@@ -296,13 +327,11 @@ impl Net {
     /// The reader's machine is gone. A sender finds out if it has stalled, or if it still waits for an acknowledgement.
     pub(super) fn doubt(&mut self, cx: &mut Ctx<'_>, key: SlabKey, sender: Side) {
         let Some(conn) = self.conns.get_mut(key) else { return };
-        let flow = &mut conn.flow[sender];
 
-        let lacks_ack = cx.now < flow.ack_delayed_until && !flow.fin;
-        if lacks_ack {
-            flow.acked = flow.acked.min(flow.delivered - 1);
+        if cx.now < conn.flow[sender].ack_delayed_until {
+            lose_ack(cx, &self.config.tcp, key, conn, sender);
         }
-        if flow.stalled || lacks_ack {
+        if conn.flow[sender].stalled {
             arm(cx, &self.config.tcp, key, conn, sender, cx.now);
         }
     }

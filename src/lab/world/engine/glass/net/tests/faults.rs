@@ -86,6 +86,58 @@ fn a_request_is_sent_again_if_its_acknowledgement_has_vanished_with_the_peer() {
     }
 }
 
+/// The server answers a request after `pause`. Both ways are cut just before that, or while the answer is on its way.
+fn cut_answer(pause: Duration, is_cut_first: bool) -> (Sim, SocketKey, SocketKey) {
+    let mut sim = Sim::new(config());
+    sim.net.delay_acknowledgements();
+    let (client, server) = sim.pair();
+
+    sim.write(client, b"query");
+    sim.run(pause);
+    assert_eq!(sim.read(server, 9), Some(Ok(b"query".to_vec())));
+
+    if !is_cut_first {
+        sim.write(server, b"a");
+    }
+    sim.net.block(A, B);
+    sim.net.block(B, A);
+    if is_cut_first {
+        sim.write(server, b"a");
+    }
+    (sim, client, server)
+}
+
+#[test]
+fn a_cut_that_takes_a_prompt_answer_takes_the_acknowledgement_of_its_request() {
+    for is_cut_first in [false, true] {
+        for (pause, outcome) in [(10 * MS, Some(Err(TimedOut))), (60 * MS, None)] {
+            let (mut sim, client, _) = cut_answer(pause, is_cut_first);
+            sim.run(1000 * SEC);
+            assert_eq!(sim.read(client, 9), outcome, "{pause:?}, {is_cut_first}");
+        }
+    }
+}
+
+#[test]
+fn an_answer_that_comes_after_a_cut_lets_the_next_request_leave_at_once() {
+    for is_cut_first in [false, true] {
+        let (mut sim, client, server) = cut_answer(10 * MS, is_cut_first);
+        sim.run(10 * SEC);
+        sim.net.unblock(A, B);
+        sim.net.unblock(B, A);
+
+        let has_answer = (0..1000).any(|_| {
+            sim.run(10 * MS);
+            sim.read(client, 9) == Some(Ok(b"a".to_vec()))
+        });
+        assert!(has_answer);
+
+        sim.write(client, b"next");
+        sim.run(10 * MS);
+        assert_eq!(sim.read(server, 9), Some(Ok(b"next".to_vec())));
+    }
+}
+
 #[test]
 fn a_stalled_writer_notices_that_the_reader_lost_power() {
     let mut sim = Sim::new(config());
