@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use stormglass_kernel::reports::{Loss, OLD_REGISTERS};
 use stormglass_kernel::runtime::matches;
-use stormglass_lab::__private::driver::ACCEPTED_LOSS;
+use stormglass_lab::__private::driver::{ACCEPTED_LOSS, counted};
 use stormglass_lab::__private::steps::Class;
-use stormglass_lab::__private::{Lack, Needs, Planned, Restore, StepKind, StepResult, masked};
+use stormglass_lab::__private::{Detail, Lack, Needs, Planned, Restore, StepKind, StepResult, masked};
 use stormglass_lab::Sim;
 use stormglass_lab::harness::search::failures::dashed;
 use stormglass_lab::session::Answer;
@@ -110,6 +110,16 @@ pub fn possible_faults(is_on_kubernetes: bool, has_control_plane: bool) -> BTree
     kinds.map(|kind| kind.name.into()).collect()
 }
 
+/// An enumeration takes no disk, and neither does a scenario without a storm. Their reports must say so.
+fn note_lost_disk(answer: &mut Answer) {
+    let is_restore = |step: &Planned| step.act().is_some_and(|act| matches!(act.detail, Detail::RestoreVolumes { .. }));
+    let mut steps = answer.planned().iter().zip(answer.results());
+    let has_lost_disk = steps.any(|(step, result)| is_restore(step) && result.has_acted);
+
+    let lack = Lack::optional("the loss of a disk, which only half of the storms have; see `must_survive_disk_loss`");
+    answer.covered_mut().claim("a server lost its disk", has_lost_disk, lack);
+}
+
 /// Completes what a run without a failure has covered.
 pub fn complete(answer: &mut Answer, scenario: &Scenario, has_history: bool) {
     // A deployment without programs has a warning of its own.
@@ -118,6 +128,10 @@ pub fn complete(answer: &mut Answer, scenario: &Scenario, has_history: bool) {
         answer
             .warnings
             .insert("no program wrote a history, so only exit codes, assertions and crashes are checked".into());
+    }
+
+    if !scenario.redundant_names().is_empty() {
+        note_lost_disk(answer);
     }
 
     let covered = answer.covered_mut();
@@ -194,7 +208,13 @@ pub fn loss(losses: &[Loss], restores: &[Restore], scenario: &Scenario) -> Optio
     let mut lines = match restores {
         [] => Vec::new(),
         [only] => vec![only.describe()],
-        [first, others @ ..] => vec![format!("{}, as {} more restores did", first.describe(), others.len())],
+        [first, others @ ..] => {
+            vec![format!(
+                "{}, as {} did",
+                first.describe(),
+                counted(others.len() as u64, "more restore", "more restores")
+            )]
+        }
     };
     lines.extend(losses.iter().flat_map(|loss| loss.text.lines()).map(String::from));
 

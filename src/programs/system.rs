@@ -34,6 +34,10 @@ use crate::{Outcome, Outputs, Scenario, Verdict, tested_code};
 /// So many failures with one signature are run again on ext4.
 const RERUNS: u32 = 3;
 
+const fn is_restore(act: &Act) -> bool {
+    matches!(act.detail, Detail::RestoreVolumes { .. })
+}
+
 /// One scenario, and the workers that run it.
 pub struct Executables {
     pool: Pool,
@@ -166,7 +170,15 @@ impl Executables {
             Some(role) => role.on.names().iter().any(is_holder),
             None => is_holder(&act.target),
         };
-        matches!(act.detail, Detail::RestoreVolumes { .. }) || has_service && hits_holder
+        is_restore(act) && !self.must_survive(act, outcome) || has_service && hits_holder
+    }
+
+    /// Whether a restore has hit the only one of the hosts of `must_survive_disk_loss` that has had any.
+    fn must_survive(&self, restore: &Act, outcome: &Outcome) -> bool {
+        let restores = outcome.answer.planned().iter().filter_map(Planned::act).filter(|act| is_restore(act));
+        let redundant_targets = restores.map(|act| &act.target).filter(|target| self.scenario().is_redundant(target));
+
+        BTreeSet::from_iter(redundant_targets) == BTreeSet::from([&restore.target])
     }
 
     /// Finds out what a failure depends on.

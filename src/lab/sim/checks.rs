@@ -116,19 +116,24 @@ impl Reporter {
         self.0.borrow_mut().restores.push(restore);
     }
 
-    /// From now on restores excuse no loss, as long as all of them have hit one server that this function picks.
+    /// From now on the restores of the servers that this function picks excuse no loss, until a second one of them has had one.
     pub fn set_redundant_servers(&self, is_redundant: Spared) {
         self.0.borrow_mut().is_redundant = Some(is_redundant);
     }
 
     /// The restores that have put a volume back, and that may excuse a loss.
     pub fn restores(&self) -> Vec<Restore> {
-        let Findings { restores, is_redundant, .. } = &*self.0.borrow();
+        let findings = self.0.borrow();
+        let mut restores = findings.restores.clone();
 
-        let must_be_survived = |restore: &Restore| {
-            restore.target == restores[0].target && is_redundant.as_ref().is_some_and(|picks| picks(&restore.target))
-        };
-        if restores.iter().all(must_be_survived) { Vec::new() } else { restores.clone() }
+        if let Some(is_redundant) = &findings.is_redundant {
+            let targets = findings.restores.iter().map(|restore| &restore.target);
+            let redundant_targets = BTreeSet::from_iter(targets.filter(|target| is_redundant(target)));
+            if redundant_targets.len() == 1 {
+                restores.retain(|restore| !redundant_targets.contains(&restore.target));
+            }
+        }
+        restores
     }
 
     /// Says that programs make system calls, so that storms draw `slow_cpu`.

@@ -34,17 +34,20 @@ impl Play<'_> {
     pub(super) fn excuse_restores(&self) {
         self.kernel().reports().excuse_restores();
 
-        if let Some(is_redundant) = self.scenario.redundant_servers() {
-            self.session.sim.reporter().set_redundant_servers(is_redundant);
-        }
+        let stage = self.stage.clone();
+        self.session.sim.reporter().set_redundant_servers(Rc::new(move |host| stage.scenario.is_redundant(host)));
     }
 
     /// Call it after the boot, whose storm would take a disk that has no data yet.
     pub(super) fn let_storm_take_disk(&self, order: &Order) {
-        let has_storm = order.has_storm && self.scenario.storm.is_some();
+        if self.scenario.redundant_names().is_empty() {
+            return;
+        }
+        self.scenario.validate_redundant_among(&self.stage.servers()).unwrap_or_else(|why| mistake(&why));
 
-        if let Some(is_redundant) = self.scenario.redundant_servers().filter(|_| has_storm) {
-            self.session.sim.let_storm_take_disk(is_redundant);
+        if order.has_storm && self.scenario.storm.is_some() {
+            let stage = self.stage.clone();
+            self.session.sim.let_storm_take_disk(Rc::new(move |host| stage.scenario.is_redundant(host)));
             self.session.sim.expect_kinds(&["restore_volumes"]);
         }
     }

@@ -90,7 +90,7 @@ pub struct Scenario {
     /// The services or sets of pods that must not exit while a peer is down, whatever their restart policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) must_survive: BTreeSet<String>,
-    /// The servers or pods of which any one may come back with an empty or an older disk. Storms do that, and it excuses no loss.
+    /// The services, sets of pods or servers of which any one host may come back with an empty or an older disk. Storms do that, and it excuses no loss.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) must_survive_disk_loss: Option<Hosts>,
     /// The services, or on Kubernetes the images, whose containers may exit with an error.

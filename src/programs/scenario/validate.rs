@@ -45,9 +45,7 @@ impl Scenario {
         self.validate_deployment()?;
         self.validate_application()?;
         self.validate_may_lose()?;
-        if let Some(hosts) = &self.must_survive_disk_loss {
-            self.validate_servers_named(hosts).map_err(|why| format!("must_survive_disk_loss: {why}"))?;
-        }
+        self.validate_disk_loss()?;
         self.validate_control_plane()?;
         self.validate_boot().map_err(|why| format!("boot: {why}"))?;
         require((Duration::from_millis(1)..=LONGEST).contains(&self.lasting.0), "for: write a time from 1ms to 24h")?;

@@ -104,15 +104,28 @@ fn a_disk_whose_loss_must_be_survived_excuses_nothing() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-fn no_system_must_survive_the_loss_of_two_disks() {
-    let restored = |targets: &str| {
+fn only_a_second_lost_disk_among_the_named_servers_excuses_a_loss() {
+    let restored = |targets: &str, named: &str| {
         let steps = format!("steps: [wait: 2s, restore_volumes: {{target: {targets}, name: empty}}]");
-        let scenario = lone_log(&steps, "must_survive_disk_loss: [db, idle]").read("s.yaml");
+        let scenario = lone_log(&steps, &format!("must_survive_disk_loss: {named}")).read("s.yaml");
         Place::new(&scenario.replace("servers:\n", "servers:\n  - {hosts: [idle], command: [sleep, '9999']}\n"))
     };
 
-    restored("idle").exits(0, "run s.yaml");
-    restored("[idle, db]").exits(20, "run s.yaml");
+    restored("idle", "[db, idle]").exits(0, "run s.yaml");
+    restored("[idle, db]", "[db, idle]").exits(20, "run s.yaml");
+    restored("[idle, db]", "db").exits(10, "run s.yaml");
+}
+
+#[test]
+fn a_pass_without_a_lost_disk_says_so() {
+    let place = lone_log("steps: [wait: 1s, freeze: {target: db, for: 1s}]", "must_survive_disk_loss: db");
+    assert_has(&place.exits(0, "run s.yaml"), &["the loss of a disk"]);
+}
+
+#[test]
+fn a_storm_that_must_take_a_disk_needs_restores() {
+    let place = lone_log("storm: {without: [restore_volumes]}", "must_survive_disk_loss: db");
+    assert_has(&place.exits(2, "run s.yaml"), &["`storm.without` leaves out"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]
