@@ -5,6 +5,9 @@ use std::fs::read_to_string;
 use super::code::Source;
 use super::{Finding, none, walk};
 
+/// The tests that the gate skips.
+const HEAVY_TESTS: &str = ".ci/heavy-tests.txt";
+
 /// Why the tests in `file` never run. `file` is relative to its package; `ci` has the `cargo test` commands of the CI scripts.
 fn why_unrun(file: &str, (folder, manifest): (&str, &str), is_default: bool, ci: &str) -> Option<&'static str> {
     let has = |section: &str, start: &str| section.lines().any(|line| line.starts_with(start));
@@ -65,9 +68,26 @@ fn every_test_runs() {
 }
 
 #[test]
-fn the_gate_runs_the_slow_tests() {
-    let gate = read_to_string(".ci/run").unwrap();
-    assert!(gate.lines().any(|line| line == "cargo test --locked --features all-tests"));
+fn the_gate_and_the_nightly_checks_share_the_slow_tests() {
+    for (script, names) in [(".ci/run", "skipped"), (".ci/nightly", "names")] {
+        let text = read_to_string(script).unwrap();
+        let command = format!("cargo test --locked --features all-tests -- --exact \"${{{names}[@]}}\"");
+        assert!(text.contains(&command) && text.contains(HEAVY_TESTS), "{script}");
+    }
+}
+
+/// A plain `#[test]` in that list would leave a part of the README's test command out of the gate.
+#[test]
+fn each_heavy_test_is_a_slow_one() {
+    let paths = ["src", "tests"].into_iter().flat_map(walk).filter(|path| path.ends_with(".rs"));
+    let code: String = paths.map(|path| read_to_string(path).unwrap()).collect();
+
+    for test in read_to_string(HEAVY_TESTS).unwrap().lines() {
+        let function = test.rsplit("::").next().unwrap();
+        let (before, _) = code.split_once(&format!("fn {function}(")).unwrap_or_default();
+        let is_slow = before.lines().rev().take(3).any(|line| line.contains("\"all-tests\""));
+        assert!(is_slow, "{HEAVY_TESTS} names `{test}`, which is no test of the feature `all-tests`");
+    }
 }
 
 #[test]
