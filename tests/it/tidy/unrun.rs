@@ -69,10 +69,12 @@ fn every_test_runs() {
 
 #[test]
 fn the_gate_and_the_nightly_checks_share_the_slow_tests() {
-    for (script, names) in [(".ci/run", "skipped"), (".ci/nightly", "names")] {
+    for (script, command) in [
+        (".ci/run", r#"cargo test --locked --features all-tests -- --exact "${skipped[@]}""#),
+        (".ci/nightly", r#"cargo test --locked --features all-tests --lib --test it -- --exact "${names[@]}""#),
+    ] {
         let text = read_to_string(script).unwrap();
-        let command = format!("cargo test --locked --features all-tests -- --exact \"${{{names}[@]}}\"");
-        assert!(text.contains(&command) && text.contains(HEAVY_TESTS), "{script}");
+        assert!(text.contains(command) && text.contains(HEAVY_TESTS), "{script}");
     }
 }
 
