@@ -330,6 +330,9 @@ impl Net {
 
         if cx.now < conn.flow[sender].ack_delayed_until {
             lose_ack(cx, &self.config.tcp, key, conn, sender);
+
+            // What is still on its way from that machine has left before the request came, so it cannot acknowledge that.
+            conn.flow[sender].is_ack_lost = false;
         }
         if conn.flow[sender].stalled {
             arm(cx, &self.config.tcp, key, conn, sender, cx.now);

@@ -86,6 +86,27 @@ fn a_request_is_sent_again_if_its_acknowledgement_has_vanished_with_the_peer() {
     }
 }
 
+#[test]
+fn data_that_left_before_a_request_came_does_not_acknowledge_it() {
+    let mut sim = Sim::new(config());
+    sim.net.delay_acknowledgements();
+    let (client, server) = sim.pair();
+
+    // The two cross, and the request arrives first.
+    sim.write(client, b"query");
+    sim.run(MS / 2);
+    sim.write(server, b"news");
+    sim.run(MS * 3 / 4);
+
+    power_loss(&mut sim, B);
+    sim.net.boot(B);
+    sim.run(10 * MS);
+    assert_eq!(sim.read(client, 9), Some(Ok(b"news".to_vec())));
+
+    sim.run(60 * SEC);
+    assert_eq!(sim.read(client, 9), Some(Err(ConnectionReset)));
+}
+
 /// The server answers a request after `pause`. Both ways are cut just before that, or while the answer is on its way.
 fn cut_answer(pause: Duration, is_cut_first: bool) -> (Sim, SocketKey, SocketKey) {
     let mut sim = Sim::new(config());
