@@ -273,6 +273,8 @@ impl Start {
                 REPORTED.set(true);
                 cpu.ask(Request::Panic(message, backtraces.then(|| cpu.backtrace())));
             }));
+            super::log::begin_process();
+
             // The world frees nothing that a guest has taken over.
             std::process::exit(catch_unwind(AssertUnwindSafe(main)).map_or(101, i32::from))
         })

@@ -22,6 +22,7 @@
 //! | `thread` | stacks, creation, and the switch |
 //! | `image` | statics, environment and constructors of a process |
 //! | `heap` | `malloc` for guests |
+//! | `log` | `tracing` without a subscriber |
 //! | `symbols` | functions of glibc that are replaced |
 #![expect(unsafe_code, reason = "the one place that switches stacks and replaces functions of glibc")]
 
@@ -30,6 +31,7 @@ mod heap;
 mod hints;
 mod image;
 mod locks;
+mod log;
 mod path;
 mod spin;
 mod symbols;
@@ -251,7 +253,10 @@ impl Cpu {
                 .write([now / 1_000_000_000, now % 1_000_000_000])
                 .map_or(-i64::from(libc::EFAULT), |()| 0);
         }
-        self.ask(Request::Call { number, args, trapped })
+
+        let answer = self.ask(Request::Call { number, args, trapped });
+        log::give_way();
+        answer
     }
 }
 

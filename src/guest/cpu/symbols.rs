@@ -123,7 +123,7 @@ unsafe extern "C" fn pthread_create(
             pthread_attr_getdetachstate(attributes, &mut state);
         }
     }
-    let (entry, detached) = (Entry { function, argument }, state == libc::PTHREAD_CREATE_DETACHED);
+    let (entry, detached) = (Entry { function, argument }.with_log(), state == libc::PTHREAD_CREATE_DETACHED);
     // SAFETY: the caller gives a place for the handle.
     let handle = unsafe { Arg::new(handle as usize) }.ptr();
     -cpu.ask(Request::Spawn { entry, stack, detached, handle }) as c_int

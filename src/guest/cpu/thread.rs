@@ -88,6 +88,18 @@ impl Entry {
         Self { function: run, argument: Box::into_raw(work).cast() }
     }
 
+    /// The same, in a thread whose `tracing` events are printed.
+    pub(super) fn with_log(self) -> Self {
+        unsafe extern "C" fn run(entry: *mut c_void) -> *mut c_void {
+            // SAFETY: `with_log` has leaked this box, and a thread starts once.
+            let Entry { function, argument } = *unsafe { Box::from_raw(entry.cast::<Entry>()) };
+            super::log::begin_thread();
+            // SAFETY: the guest has given both to `pthread_create`.
+            unsafe { function(argument) }
+        }
+        Self { function: run, argument: Box::into_raw(Box::new(self)).cast() }
+    }
+
     /// The signal handler at `handler`, which the guest gave to `sigaction`.
     pub fn signal(handler: Ptr, signal: i32) -> Self {
         Self::of(move || {

@@ -20,6 +20,7 @@ mod failovers;
 mod faults;
 mod histories;
 mod locks;
+mod logs;
 mod loud;
 mod processes;
 mod signatures;
