@@ -22,6 +22,8 @@ pub mod agent;
 #[doc(hidden)]
 pub mod container;
 #[doc(hidden)]
+pub mod damage;
+#[doc(hidden)]
 pub mod ending;
 mod executable;
 #[doc(hidden)]

@@ -194,6 +194,7 @@ pub mod __private {
     pub use crate::history::shown::{linearize, mark_evidence, show_history};
     pub use crate::seeds::command::of_test as command_of_test;
     pub use crate::seeds::steering::Listeners;
+    pub use crate::sim::boot::{Bootable, SEEDS_PER_BOOT, boot_of};
     pub use crate::sim::course::{Carrier, StepResult};
     pub use crate::sim::covered::{Covered, Lack};
     pub use crate::sim::effects::{REMOUNT, TRIAL_RESTART};

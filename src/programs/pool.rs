@@ -18,11 +18,11 @@ use stormglass_lab::session::MOST_CUTS;
 
 use crate::evidence::MustAct;
 use crate::images::{Images, Shared, SharedPaths};
-use crate::play::boot_of;
 use crate::stage::COMPLETED;
 use crate::worker::{Boot, LIMITS, Order, REAPS, WORKER, judge_lost_run};
 use crate::workload::{Choice, TestOrder};
 use crate::{Outcome, Scenario, Verdict};
+use stormglass_lab::__private::boot_of;
 
 /// A run ends itself at its timeout, and tells its plan. One that has not answered this much later is killed.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);

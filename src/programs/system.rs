@@ -13,7 +13,7 @@ use stormglass_lab::__private::driver::{
     Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, NeedsClockStep, OnExt4, Readme, Run,
     RunRecord, Small, Start, SystemUnderTest, Tolerance, Try, UsualFailure,
 };
-use stormglass_lab::__private::{Act, Detail, Planned};
+use stormglass_lab::__private::{Act, Detail, Planned, StepResult, boot_of};
 use stormglass_lab::FileSystemKind;
 use stormglass_lab::base::{Seed, lock};
 use stormglass_lab::harness::search::child::Surroundings;
@@ -21,7 +21,6 @@ use stormglass_lab::harness::search::files;
 
 use crate::evidence::MustAct;
 use crate::outcome::Verbosity;
-use crate::play::boot_of;
 use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
 use crate::scenario::{System, plan_of, tests_of_plan};

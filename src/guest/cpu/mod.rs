@@ -48,6 +48,7 @@ use stormglass_lab::rt::escape;
 pub use self::hints::{Loop, find_hints};
 pub use self::image::{Image, Start, has_counters};
 pub use self::thread::{Entry, Suspended, Thread};
+pub use self::trap::arm;
 
 /// What a guest asks of its kernel.
 pub enum Request {

@@ -93,6 +93,16 @@ unsafe extern "C" fn fork() -> c_int {
     }
 }
 
+/// `pthread_atfork` ends here. A guest cannot fork, and its handlers must not run when the simulation is copied.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn __register_atfork(prepare: usize, parent: usize, child: usize, library: usize) -> c_int {
+    if guest().is_some() {
+        return 0;
+    }
+    // SAFETY: the arguments are the caller's.
+    unsafe { next!(__register_atfork: fn(usize, usize, usize, usize) -> c_int)(prepare, parent, child, library) }
+}
+
 #[unsafe(no_mangle)]
 extern "C" fn sched_getcpu() -> c_int {
     // SAFETY: it takes no argument.

@@ -88,13 +88,20 @@ pub(super) fn install() -> io::Result<()> {
     handle(TICK, Some(spin::on_tick), libc::SA_ONSTACK)?;
     handle(libc::SIGTRAP, Some(spin::on_step), libc::SA_ONSTACK)?;
     FAULTS.into_iter().try_for_each(|signal| handle(signal, Some(on_fault), libc::SA_ONSTACK))?;
-    let (from, to) = (stormglass_sigreturn as *const () as usize, stormglass_sigreturn_end as *const () as usize);
+
     let stack = [Vec::<u8>::with_capacity(SIGNAL_STACK).leak().as_ptr() as usize, 0, SIGNAL_STACK];
+    // SAFETY: the signal stack is leaked.
+    unsafe { checked(libc::SYS_sigaltstack, [stack.as_ptr() as usize, 0, 0, 0, 0])? };
+    arm()
+}
+
+/// Switches the traps and the timer on for the calling thread. A fork has the handlers, but needs this again.
+pub fn arm() -> io::Result<()> {
+    let (from, to) = (stormglass_sigreturn as *const () as usize, stormglass_sigreturn_end as *const () as usize);
     let tick = 1_000_000_000 / spin::TICKS_PER_SECOND as usize;
     let (mut timer, period) = (0i32, [0, tick, 0, tick]);
-    // SAFETY: the signal stack and the selector are leaked. `event` is a `struct sigevent` for this thread, and `period` an `itimerspec`.
+    // SAFETY: the selector is leaked. `event` is a `struct sigevent` for this thread, and `period` an `itimerspec`.
     unsafe {
-        checked(libc::SYS_sigaltstack, [stack.as_ptr() as usize, 0, 0, 0, 0])?;
         checked(libc::SYS_prctl, [PR_SET_SYSCALL_USER_DISPATCH, 1, from, to - from, cpu().selector.as_ptr() as usize])?;
         let mut event = [0i32; 16];
         event[2..5].copy_from_slice(&[TICK, libc::SIGEV_THREAD_ID, libc::gettid()]);

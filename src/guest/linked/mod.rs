@@ -12,7 +12,7 @@ use std::rc::{Rc, Weak};
 
 use stormglass_kernel::linux::{Body, Kernel, Process, Program};
 
-use crate::cpu::{Image, Start, has_counters};
+use crate::cpu::{Image, Start, arm, has_counters};
 pub use crate::cpu::{install, report_mistake, visit};
 use crate::{End, Exit, Guest};
 
@@ -80,6 +80,7 @@ pub async fn run(kernel: Rc<Kernel>, guest: Guest, main: Box<dyn FnOnce() -> u8>
         measured: Cell::new(None),
         image: Image::new(),
     });
+    kernel.guests.add(&linked.process, arm);
     let own = Rc::downgrade(&linked);
     kernel.reporter.list_threads(move || own.upgrade().map(|own| own.places()).unwrap_or_default());
 

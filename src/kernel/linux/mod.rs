@@ -8,6 +8,7 @@ mod credentials;
 mod descriptor;
 mod epoll;
 mod exe;
+mod forks;
 mod fs;
 mod futex;
 mod gaps;
@@ -127,6 +128,7 @@ pub struct Kernel {
     pub(crate) contacts: Contacts,
     pub(crate) child_judge: RefCell<Option<ChildJudge>>,
     executables: exe::Executables,
+    pub guests: forks::Guests,
     supervised: Rc<exe::Supervised>,
     reports: Rc<Reports>,
     /// A checksum of all that executables have written and sent. Events have only the lengths.
@@ -188,12 +190,20 @@ impl Kernel {
             contacts: Contacts::default(),
             child_judge: RefCell::default(),
             executables: exe::Executables::new(sim.chance("executables")),
+            guests: forks::Guests::default(),
             reports: reports(),
             supervised: supervised(),
             written: Cell::new(0),
         };
         sim.reporter().note_processors();
-        Ok(KERNEL.with(|kernel| kernel.get_or_init(|| Rc::new(new())).clone()))
+
+        let installed = || {
+            let kernel = Rc::new(new());
+            sim.set_kernel(kernel.clone());
+            sim.set_stage_without_images(Rc::new(crate::damage::on_host));
+            kernel
+        };
+        Ok(KERNEL.with(|kernel| kernel.get_or_init(installed).clone()))
     }
 
     pub fn reports(&self) -> &Reports {

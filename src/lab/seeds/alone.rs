@@ -7,14 +7,15 @@ use std::path::Path;
 use std::thread::{Builder, scope};
 use std::time::Duration;
 
-use super::Seeds;
 use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use super::plan::Plan;
 use super::session::{Answer, MOST_CUTS, Panic, Session};
+use super::{Seeds, copies};
 use crate::base::Seed;
-use crate::driver::{Input, Small};
+use crate::driver::Small;
 use crate::harness::search::files;
 use crate::rt::log::{Targets, WorldLog};
+use crate::sim::boot::boot_of;
 use crate::sim::covered::Lack;
 use crate::sim::failure::FailureKind;
 use crate::sim::tell::{answer, fail, mistake, say};
@@ -38,11 +39,18 @@ pub(super) struct Request {
 pub(super) fn run<E: Ending>(request: &Request, seeds: &Seeds, test: &(impl Fn(&Sim) -> E + Sync)) {
     let is_child = env::text(ANSWER).is_some();
     if is_child {
-        env::exit_after(seeds.timeout.saturating_mul(2));
+        env::exit_after(Some(seeds.timeout.saturating_mul(2)));
     }
+    // A booted process outlives the job that has started it, and ends with its input.
+    if env::text(env::BOOTS).is_some() {
+        copies::announce_process();
+    } else if is_child {
+        env::exit_with_parent();
+    }
+
     // A new thread: its hash keys and other thread-local randomness follow from the seed.
     let thread = Builder::new().name(env::thread_name().unwrap_or_default()).stack_size(STACK);
-    let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, &seeds.known, test)) {
+    let ended = scope(|scope| match thread.spawn_scoped(scope, || simulate(request, seeds, test)) {
         Ok(thread) => thread.join(),
         Err(error) => fail(&format!("cannot start the simulation's thread: {error}")),
     });
@@ -51,7 +59,7 @@ pub(super) fn run<E: Ending>(request: &Request, seeds: &Seeds, test: &(impl Fn(&
         mistake(&format!("cannot start the run again: {}", env::restart_with_cut(cut)));
     }
     if is_child {
-        answer(&format!("{ANSWER} {}", serde_json::json!(result)));
+        tell_parent(&result);
     } else {
         result.warnings.iter().for_each(|warning| say(&format!("warning: {warning}")));
     }
@@ -60,20 +68,19 @@ pub(super) fn run<E: Ending>(request: &Request, seeds: &Seeds, test: &(impl Fn(&
     }
 }
 
-fn simulate<E: Ending>(
-    request: &Request,
-    known: &BTreeSet<String>,
-    test: impl Fn(&Sim) -> E,
-) -> (Answer, Option<Panic>) {
-    let (report, trace) = (env::text(REPORT), env::text(TRACE).map(|path| env::create(&path)));
-    let mut input = Input::new(0, Seed(request.seed));
-    if let Some(text) = env::text(VARIATION) {
-        input = input.varied_by(&text).unwrap_or_else(|error| mistake(&format!("{VARIATION}: {error}")));
-    }
+fn tell_parent(result: &Answer) {
+    answer(&format!("{ANSWER} {}", serde_json::json!(result)));
+}
 
+fn simulate<E: Ending>(request: &Request, seeds: &Seeds, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
+    let known = &seeds.known;
+    let (report, trace) = (env::text(REPORT), env::text(TRACE).map(|path| env::create(&path)));
+    let mut input = copies::input_of(request.seed, &env::text(VARIATION).unwrap_or_default());
+
+    let first_seed = if seeds.boot.is_some() { Seed(boot_of(request.seed)) } else { input.seed };
     let surveys = input.small.is_some();
-    let mut session = Session::varied(input.seed, trace, report.is_some(), input.variation, surveys, |line| say(&line));
-    follow(&session.sim, request.plan.as_ref(), input.small);
+    let variation = input.variation.clone();
+    let mut session = Session::varied(first_seed, trace, report.is_some(), variation, surveys, |line| say(&line));
     if let Some(attempt) = env::parsed(env::EXT4_ATTEMPT) {
         session.sim.lab().disks.attempt_on_ext4(attempt);
     }
@@ -84,7 +91,20 @@ fn simulate<E: Ending>(
     session.cut(&env::cuts());
     request.plan.iter().for_each(|plan| session.cut(&plan.cuts));
     let _log = WorldLog::hear(heard(type_name_of_val(&test)));
+
+    let mut is_copy = false;
     let ended = catch_unwind(AssertUnwindSafe(|| {
+        if let Some(boot) = seeds.boot {
+            boot(&session.sim);
+            if env::text(env::BOOTS).is_some() {
+                input = copies::serve(&session.sim, seeds.timeout);
+                is_copy = true;
+            }
+            session.sim.end_boot(input.seed);
+            session.vary(input.variation.unwrap_or_default());
+        }
+
+        follow(&session.sim, request.plan.as_ref(), input.small);
         if let Some(error) = test(&session.sim).error() {
             fail(&error)
         }
@@ -105,6 +125,12 @@ fn simulate<E: Ending>(
         if let Err(error) = files::write(Path::new(&path), &page) {
             mistake(&format!("cannot write {path}: {error}"));
         }
+    }
+
+    // A copy has only this thread, so nobody waits for its return.
+    if is_copy {
+        tell_parent(&result);
+        std::process::exit(0);
     }
     (result, panic)
 }

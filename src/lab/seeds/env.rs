@@ -23,6 +23,8 @@ pub(super) const TRACE: &str = "STORMGLASS_TRACE";
 pub(super) const REPORT: &str = "STORMGLASS_REPORT";
 /// Set for child processes; also the word before their answer.
 pub(super) const ANSWER: &str = "STORMGLASS_ANSWER";
+/// Set for a child process that only boots, and then makes copies of itself.
+pub(super) const BOOTS: &str = "STORMGLASS_BOOTS";
 /// The number of an attempt to repeat a failure on ext4.
 pub(super) const EXT4_ATTEMPT: &str = "STORMGLASS_EXT4_ATTEMPT";
 
@@ -90,16 +92,25 @@ pub(super) fn thread_name() -> Option<String> {
     std::thread::current().name().map(ToOwned::to_owned)
 }
 
-/// Ends this process after so much wall-clock time, or with its parent.
-#[expect(unsafe_code, reason = "alarm(2) and prctl(2) have no safe wrapper in std")]
-pub(super) fn exit_after(time: Duration) {
-    // SAFETY: sets a timer and a signal of this process, and touches no memory.
-    unsafe {
-        libc::alarm(u32::try_from(time.as_secs()).unwrap_or(u32::MAX).max(1));
-        #[cfg(target_os = "linux")]
-        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
-    }
+/// Ends this process after so much wall-clock time. None takes that limit back.
+#[expect(unsafe_code, reason = "alarm(2) has no safe wrapper in std")]
+pub(super) fn exit_after(time: Option<Duration>) {
+    let seconds = time.map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX).max(1));
+    // SAFETY: sets a timer of this process, and touches no memory.
+    unsafe { libc::alarm(seconds) };
 }
+
+/// Ends this process with the thread that has started it.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "prctl(2) has no safe wrapper in std")]
+pub(super) fn exit_with_parent() {
+    // SAFETY: sets a signal of this process, and touches no memory.
+    unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+}
+
+/// Other systems refuse the test before it starts a program.
+#[cfg(not(target_os = "linux"))]
+pub(super) const fn exit_with_parent() {}
 
 pub(super) fn create(path: &str) -> Box<dyn Write> {
     match File::create(path) {

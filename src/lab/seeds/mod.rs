@@ -3,6 +3,7 @@
 mod alone;
 mod call;
 pub(crate) mod command;
+mod copies;
 mod env;
 mod folder;
 mod plan;
@@ -41,6 +42,7 @@ pub struct Seeds {
     enumerates: bool,
     plans: Option<PathBuf>,
     known: BTreeSet<String>,
+    boot: Option<fn(&Sim)>,
 }
 
 /// Runs a test with each of these seeds.
@@ -70,6 +72,7 @@ pub const fn seeds(range: Range<u64>) -> Seeds {
         enumerates: false,
         plans: None,
         known: BTreeSet::new(),
+        boot: None,
     }
 }
 
@@ -104,6 +107,15 @@ impl Seeds {
     /// The wall-clock time for shrinking and explaining each failure. The default is one minute.
     pub const fn shrink_for(mut self, time: Duration) -> Self {
         self.shrink = time;
+        self
+    }
+
+    /// Calls this function before the test, once for each sixteen consecutive seeds. Use it for a start that takes long.
+    ///
+    /// Those seeds go on from copies of that simulation. So they share all that the boot has drawn, such as the distances
+    /// between the hosts. A boot must not start a storm.
+    pub const fn boot(mut self, boot: fn(&Sim)) -> Self {
+        self.boot = Some(boot);
         self
     }
 

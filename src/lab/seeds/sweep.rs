@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use super::call::Call;
+use super::copies::Copies;
 use super::system::{Test, variation_of};
 use super::{Failed, Seeds, command, env, folder, regressions};
 use crate::base::Seed;
@@ -80,9 +81,10 @@ impl<'a> Sweep<'a> {
         let mut folder = root.unwrap_or_else(files::tests_folder).join(&own);
         folder.extend(shard.map(Shard::folder));
         let folder = files::absolute(&folder.to_string_lossy()).into();
+        let copies = seeds.boot.map(|_| Copies::default());
         Self {
             seeds,
-            test: Test { name, call, timeout: seeds.timeout, date: env::date(), expected },
+            test: Test { name, call, timeout: seeds.timeout, date: env::date(), expected, copies },
             range,
             limits: Limits { time, runs, failures, shard },
             folder,

@@ -1,4 +1,4 @@
-//! A user's test as a system under test: each run starts the test's binary again.
+//! A user's test as a system under test: each run starts the test's binary again, unless it is a copy of a shared boot.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::call::Call;
+use super::copies::Copies;
 use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
@@ -35,6 +36,8 @@ pub(super) struct Test<'a> {
     pub date: u64,
     /// A part of the message or the signature of the failure that the test is meant to have.
     pub expected: Option<&'a str>,
+    /// If it has a shared boot.
+    pub copies: Option<Copies>,
 }
 
 /// What a run has told.
@@ -49,10 +52,24 @@ impl SystemUnderTest for Test<'_> {
     type Outcome = Outcome;
     type Record = RunRecord;
 
-    /// Every run is fresh. None is elsewhere: a test may read files by relative paths, and its stack moves with its environment.
+    /// No run is elsewhere: a test may read files by relative paths, and its stack moves with its environment.
     fn run(&self, input: &Input, start: &Start) -> Run<Outcome> {
         let trace = start.trace.as_deref().map(Path::to_string_lossy).unwrap_or_default();
-        self.start(&[(SEED, &input.seed.to_string()), (VARIATION, &variation_of(input)), (TRACE, &trace)])
+        let seed = input.seed.to_string();
+        let variation = variation_of(input);
+        let variables = [(SEED, &*seed), (VARIATION, &*variation), (TRACE, &*trace)];
+
+        let copies = self.copies.as_ref().filter(|_| !start.is_fresh && trace.is_empty());
+        let copy = copies.and_then(|copies| {
+            replay::fix_addresses();
+            copies.run(input, &replay::arguments(self.name), &self.surroundings(&variables), self.timeout)
+        });
+
+        match copy.map(|ended| self.read(&ended)).filter(|copy| copy.outcome.answer.needed_cut.is_none()) {
+            None => self.start(&variables),
+            Some(copy) if matches!(copy.ending, Ending::Passed) => copy,
+            Some(copy) => unless_it_passes(self.start(&variables), &copy),
+        }
     }
 
     fn nondeterministic(&self, _: Outcome, difference: Difference) -> Run<Outcome> {
@@ -156,6 +173,19 @@ fn void(why: String) -> Run<Outcome> {
     Run { ending: Ending::Void(why), fingerprint: None, feedback: None, survey: None, outcome: Outcome::default() }
 }
 
+/// The fresh run of a seed whose copy has not passed. A pass now must not hide that.
+fn unless_it_passes(fresh: Run<Outcome>, copy: &Run<Outcome>) -> Run<Outcome> {
+    if !matches!(fresh.ending, Ending::Passed) {
+        return fresh;
+    }
+
+    let end_of_copy = match (&copy.outcome.answer.failure, &copy.ending) {
+        (_, Ending::Void(why)) => why.clone(),
+        (failure, _) => format!("fails with {:?}", failure.as_ref().map_or("", |(_, message)| message)),
+    };
+    void(format!("passes from its start, but as a copy of its shared boot it {end_of_copy}"))
+}
+
 impl Test<'_> {
     /// The log of a seed, with its variation as JSON.
     pub fn log_of(&self, seed: u64, variation: &str) -> String {
@@ -171,17 +201,18 @@ impl Test<'_> {
         self.start(&[(PLAN, &plan.to_string_lossy()), (env::EXT4_ATTEMPT, &attempt.to_string())]).ending
     }
 
-    fn start(&self, variables: &[(&str, &str)]) -> Run<Outcome> {
+    fn surroundings(&self, variables: &[(&str, &str)]) -> Surroundings {
         // Empty counts as unset: parallel runs must not inherit one file to write to.
         let usual = [(ANSWER, "1"), ("RUST_BACKTRACE", "0"), (TRACE, ""), (REPORT, ""), (VARIATION, "")];
         let date = self.date.to_string();
         let date = [(env::DATE, date.as_str())];
         let env = usual.iter().chain(&date).chain(variables).map(|(name, value)| ((*name).into(), (*value).into()));
-        let around =
-            Surroundings { dir: None, env: env.chain(self.call.variables()).collect(), memory: Some(MEMORY_LIMIT) };
+        Surroundings { dir: None, env: env.chain(self.call.variables()).collect(), memory: Some(MEMORY_LIMIT) }
+    }
 
+    fn start(&self, variables: &[(&str, &str)]) -> Run<Outcome> {
         replay::fix_addresses();
-        match child::run(&replay::arguments(self.name), &around, self.timeout) {
+        match child::run(&replay::arguments(self.name), &self.surroundings(variables), self.timeout) {
             Ok(ended) => self.read(&ended),
             Err(error) => void(format!("could not be started: {error}")),
         }

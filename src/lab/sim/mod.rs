@@ -4,6 +4,7 @@
 //! panic or an error that ends a program fails the test at once, unless the host may crash.
 
 mod at_disk_call;
+pub(crate) mod boot;
 mod checks;
 pub(crate) mod course;
 pub(crate) mod covered;
@@ -40,7 +41,7 @@ pub(crate) mod tally;
 pub(crate) mod tell;
 pub(crate) mod volumes;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::Ipv4Addr;
@@ -181,6 +182,7 @@ pub struct Sim {
     panics_seen: Cell<usize>,
     names: Rc<RefCell<Vec<String>>>,
     pub(crate) reporter: Reporter,
+    kernel: OnceCell<Rc<dyn boot::Bootable>>,
     /// Whether nothing else runs in this process.
     pub(crate) alone: bool,
 }
@@ -237,6 +239,7 @@ impl Sim {
             panics_seen: Cell::default(),
             names: Rc::default(),
             reporter: Reporter::default(),
+            kernel: OnceCell::new(),
             alone: false,
         })
     }

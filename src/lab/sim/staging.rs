@@ -123,6 +123,11 @@ impl Sim {
         storms.resolver = Some(resolver);
     }
 
+    /// Sets what carries out the steps on files in a simulation that has no such stage.
+    pub fn set_stage_without_images(&self, stage: Carrier) {
+        self.storms.borrow_mut().stage.get_or_insert(stage);
+    }
+
     /// Sets the kinds that storms draw beside their own, the roles that they aim at, and the commands that they draw.
     pub fn extend_storms(&self, kinds: Vec<&'static str>, roles: Vec<Role>, commands: Vec<Act>) {
         let mut storms = self.storms.borrow_mut();

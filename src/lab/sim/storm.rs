@@ -98,7 +98,8 @@ pub(crate) struct Storms {
     /// When a moment's `check_after` ends the load, and whether it has.
     pub early_end: Option<Duration>,
     pub has_ended_early: bool,
-    count: u64,
+    /// How many storms have begun.
+    pub(super) count: u64,
     /// From the start of the first storm to the end of the last: plan time passes then.
     span: Option<(Duration, Duration)>,
 }

@@ -7,15 +7,15 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
+use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, SEEDS_PER_BOOT, boot_of};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::session::MOST_CUTS;
 use stormglass_lab::sim::mistake;
 use stormglass_programs_kube::{API_SERVER, CalmRuns, Cluster, Deletion, Snapshot, USER};
 
+use super::Play;
 use super::ahead::in_fork;
 use super::changes::GRACE;
-use super::{Play, SEEDS_PER_BOOT, boot_of};
 use crate::Verdict;
 use crate::evidence::MustAct;
 use crate::operator_log::OperatorLog;

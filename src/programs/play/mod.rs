@@ -18,7 +18,9 @@ use std::time::Duration;
 
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::reports::Stall;
-use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, Listeners, REMOUNT, keep_secret};
+use stormglass_lab::__private::{
+    Evidence, Failure, FailureKind, Finding, Lack, Listeners, REMOUNT, boot_of, keep_secret,
+};
 use stormglass_lab::Sim;
 use stormglass_lab::base::{Seed, SimTime};
 use stormglass_lab::session::{Panic, Session};
@@ -37,8 +39,6 @@ use crate::worker::{Boot, Order};
 use crate::workload::templates::{self, Command, Schedule};
 use crate::workload::{self, Suspicion, Workload};
 
-/// So many consecutive seeds share a boot.
-const SEEDS_PER_BOOT: u64 = 16;
 /// A deployment must stay ready for so long, since a server without a health check is ready as soon as it starts.
 const STEADY: Duration = Duration::from_secs(2);
 /// A server that replays its log may crash at the end of it. So a run goes on for this long after its last fault.
@@ -51,10 +51,6 @@ const REMOUNT_WITHIN: Duration = Duration::from_secs(5);
 thread_local! {
     /// No Rust code of the user runs here, so a panic is the harness's own.
     static PANICKED: Cell<bool> = const { Cell::new(false) };
-}
-
-pub const fn boot_of(seed: u64) -> u64 {
-    seed / SEEDS_PER_BOOT
 }
 
 /// Called under the load before each slice of time, with the end of that slice from the start of the load. It may fork.

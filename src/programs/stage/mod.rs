@@ -2,7 +2,6 @@
 
 mod application;
 mod commands;
-mod damage;
 mod errors;
 mod health;
 mod names;
@@ -21,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_kernel::damage::{self, Site};
 use stormglass_kernel::inspect::Inspector;
 use stormglass_kernel::linux::Kernel;
 use stormglass_kernel::settings::Settings;
@@ -286,9 +286,8 @@ impl Stage {
             services.note_down(target, sim.now());
         }
 
-        match &mut act.detail {
-            Detail::FlipBit(damage) => self.damage(sim, damage::Kind::FlipBit, target, damage),
-            Detail::Truncate(damage) => self.damage(sim, damage::Kind::Truncate, target, damage),
+        match &act.detail {
+            Detail::FlipBit(_) | Detail::Truncate(_) => self.damage(sim, act),
             Detail::Run { command, may_fail, within } => self.start_command(sim, target, command, *may_fail, *within),
             Detail::Admin { command, may_fail } => self.start_admin(sim, target, command, *may_fail),
             Detail::Kubectl { command, may_fail } => self.start_kubectl(sim, command, *may_fail),
@@ -297,6 +296,15 @@ impl Stage {
             _ => return false,
         }
         true
+    }
+
+    fn damage(&self, sim: &Sim, act: &mut Act) {
+        let place = self.place(&act.target);
+        let site = place.as_ref().map(|place| Site { host: &place.host, settings: &place.settings });
+
+        if damage::carry_out(sim, site, act) {
+            self.damaged.borrow_mut().extend(place.map(|place| place.host));
+        }
     }
 
     fn run_out_of_memory(&self, sim: &Sim, host: &str) {

@@ -94,6 +94,21 @@ fn steps_restore_an_older_disk_and_an_empty_one() {
     });
 }
 
+#[test]
+fn steps_damage_the_files_of_a_guest() {
+    seeds(3).run(|sim| {
+        guest::server(sim, "n1", count);
+        sim.run_for(SEC);
+        guest::call(sim, next_number, ());
+        let stored = || guest::call_on(sim, "n1", |()| fs::read("/last").unwrap(), ());
+
+        sim.steps("[flip_bit: {target: n1, offset: -1, bit: 4}]");
+        assert_eq!(stored(), [0, 0, 0, 17]);
+        sim.steps("[truncate: {target: n1, file: /la*, offset: 3}]");
+        assert_eq!(stored(), [0, 0, 0]);
+    });
+}
+
 /// The plan of a test that must fail with this text. None in the child process of a seed.
 fn plan_of_failure(expected: &str, test: impl Fn(&Sim) + Sync) -> Option<String> {
     let failures = tempfile::tempdir().unwrap();

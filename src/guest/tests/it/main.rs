@@ -12,6 +12,7 @@
     allow(dead_code, clippy::expect_used, reason = "the slow tests are plain functions without that feature")
 )]
 
+mod boots;
 mod channels;
 mod documented_names;
 mod evidence;

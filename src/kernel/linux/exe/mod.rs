@@ -22,8 +22,9 @@ use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
-use std::process::ExitStatus;
 use std::rc::{Rc, Weak};
+
+use super::fs::Mirror;
 use std::task::Waker;
 
 use stormglass_lab::base::{HostId, Seed, Stream};
@@ -200,49 +201,25 @@ impl Kernel {
     }
 
     /// From now on another seed schedules the executables, and gives their entropy.
-    pub fn reseed(&self, seed: Seed) {
+    pub(super) fn reseed_executables(&self, seed: Seed) {
         self.executables.chance.replace(seed.stream("executables", 0));
         for process in self.executables.living() {
-            let seed = self.executables.next_seed();
-            process.scheduler.chance.replace(seed.stream("guest/schedule", 0));
-            process.entropy.replace(seed.stream("guest/entropy", 0));
+            process.reseed(self.executables.next_seed());
         }
     }
 
-    /// Copies the simulation with all its executables, between two slices of time. The copy gets `None`, and has only the
-    /// calling thread. The original waits for its end, and is unchanged.
-    ///
-    /// # Errors
-    /// In either of them, if the machine refuses a process or memory.
-    pub fn fork(&self) -> io::Result<Option<ExitStatus>> {
-        let ended = real::fork_simulator()?;
-        if ended.is_none() {
-            self.branch()?;
-        }
-        Ok(ended)
-    }
-
-    /// From now on this process only makes copies of the simulation, one for each of these requests of a `Resident`.
-    /// The copies run side by side. Each returns with its input, and has a standard output of its own.
-    #[expect(clippy::disallowed_types, reason = "the input is a real pipe")]
-    pub fn serve_copies(&self, requests: impl Iterator<Item = String>, replies: impl io::Write) -> std::fs::File {
-        real::serve_copies(requests, replies, || self.branch())
-    }
-
-    /// In a fork of the simulator: leaves the stubs and the shared memory to the original, and goes on with copies.
-    fn branch(&self) -> io::Result<()> {
+    /// In a fork of the simulator: leaves the stubs to the original, and goes on with copies. `mirrors` are those that have parted.
+    pub(super) fn branch_executables(&self, mirrors: &mut Vec<Rc<Mirror>>) -> io::Result<()> {
         let mut memories = Vec::new();
-        let mut mirrors = Vec::new();
 
         // The child of a `vfork` has its parent's.
         let kept = Vec::from_iter(self.executables.kept.borrow().iter().filter_map(Weak::upgrade));
         for memory in self.executables.living().iter().map(|process| process.memory()).chain(kept) {
             if !memories.iter().any(|known| Rc::ptr_eq(known, &memory)) {
-                memory.branch(&mut mirrors)?;
+                memory.branch(mirrors)?;
                 memories.push(memory);
             }
         }
-        self.ipc.branch(&mut mirrors)?;
         self.executables.remains.branch()
     }
 }

@@ -84,6 +84,8 @@ impl Process {
         let wanted = Mapping::named(at, len);
         let protection = protection.int();
         if memory.space.is_none() {
+            // A linked guest cannot fork, so it would share this memory only with the copies of the simulation.
+            args[3] = Arg::of((args[3].int() & !MAP_SHARED | MAP_PRIVATE) as u64);
             let range = Mapping::map(args, None)?;
             memory.insert(Region { range, protection, label: None, backing: None });
             return Ok(range.start);

@@ -16,7 +16,7 @@ use super::fs::{File, FuseFile, Mirror};
 use super::futex::PrivateWaiters;
 use super::{Errno, INVALID, Result, require};
 use crate::image::Opened;
-use crate::real::{LIMIT, Mapping, Space};
+use crate::real::{Arg, LIMIT, Mapping, Space};
 
 pub const PAGE: usize = 4096;
 /// `vm.mmap_min_addr`.
@@ -151,13 +151,28 @@ impl Memory {
 
     /// In a copy of the simulator: parts from the original's stub and shared memory. `copied` lists the mirrors that have parted.
     pub fn branch(&self, copied: &mut Vec<Rc<Mirror>>) -> std::io::Result<()> {
-        let Some(space) = &self.space else { return Ok(()) };
-        space.branch()?;
+        if let Some(space) = &self.space {
+            space.branch()?;
+        }
+
         for Region { range, protection, backing, .. } in self.regions() {
-            let Some(Backing { mirror, base, .. }) = backing else { continue };
+            let Some(Backing { mirror, base, shared, .. }) = backing else { continue };
             mirror.branch(copied)?;
-            let (flags, offset) = ((MAP_SHARED | MAP_FIXED) as usize, range.start.wrapping_sub(base));
-            space.map([range.start, range.len(), protection as usize, flags, 0, offset], &mirror.memory.borrow())?;
+
+            let memory = mirror.memory.borrow();
+            let offset = range.start.wrapping_sub(base);
+            let args = |sharing: i32| {
+                [range.start, range.len(), protection as usize, (sharing | MAP_FIXED) as usize, 0, offset]
+            };
+            match &self.space {
+                Some(space) => _ = space.map(args(MAP_SHARED), &memory)?,
+                // The fork has copied what a linked guest has stored into a private mapping, and a new one would lack that.
+                None if !shared && protection & libc::PROT_WRITE != 0 => {}
+                None => {
+                    let args = args(if shared { MAP_SHARED } else { MAP_PRIVATE });
+                    Mapping::map(args.map(|word| Arg::of(word as u64)), Some(&memory))?;
+                }
+            }
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -51,20 +51,26 @@ pub struct Surroundings {
     pub memory: Option<u64>,
 }
 
+/// The command that starts this program again with other arguments.
+pub(crate) fn command(args: &[String], around: &Surroundings) -> io::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    // Ctrl-C is for this process; it ends its children, or lets them end.
+    command.process_group(0);
+    command.args(args);
+    command.envs(around.env.iter().map(|(key, value)| (key, value)));
+    if let Some(dir) = &around.dir {
+        command.current_dir(dir);
+    }
+    Ok(command)
+}
+
 /// Runs this program again with other arguments, for at most `limit`.
 ///
 /// # Errors
 /// When it cannot be started.
 pub fn run(args: &[String], around: &Surroundings, limit: Duration) -> io::Result<Ended> {
-    let mut command = Command::new(std::env::current_exe()?);
-    // Ctrl-C is for this process; it ends its children, or lets them end.
-    command.process_group(0);
-    command.args(args).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command.envs(around.env.iter().map(|(key, value)| (key, value)));
-    if let Some(dir) = &around.dir {
-        command.current_dir(dir);
-    }
-    let mut child = command.spawn()?;
+    let mut command = command(args, around)?;
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
     let out = collect(child.stdout.take());
     let err = collect(child.stderr.take());
     let begun = Instant::now();
@@ -87,6 +93,28 @@ pub fn run(args: &[String], around: &Surroundings, limit: Duration) -> io::Resul
     };
     let joined = |reader: JoinHandle<Vec<u8>>| reader.join().unwrap_or_default();
     Ok(Ended { out: joined(out), err: String::from_utf8_lossy(&joined(err)).into_owned(), status })
+}
+
+/// Kills a process that takes more than `most` bytes of memory, for as long as `wait` waits for it.
+#[expect(unsafe_code, reason = "std kills only a child of this process")]
+pub(crate) fn limit_memory<R>(process: Option<u32>, most: u64, wait: impl FnOnce() -> R) -> R {
+    let Some(process) = process else { return wait() };
+    let (waiting, end_of_wait) = channel::<()>();
+
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            while end_of_wait.recv_timeout(Duration::from_millis(250)) == Err(RecvTimeoutError::Timeout) {
+                if memory(process) > most {
+                    // SAFETY: it takes numbers.
+                    unsafe { libc::kill(process.cast_signed(), libc::SIGKILL) };
+                }
+            }
+        });
+
+        let output = wait();
+        drop(waiting);
+        output
+    })
 }
 
 /// Bytes of memory that a process has in use; 0 if nobody knows.

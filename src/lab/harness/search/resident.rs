@@ -7,7 +7,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -26,11 +26,11 @@ pub struct CopyRequest {
 
 impl CopyRequest {
     /// The line by which a process says that it has booted, and takes these requests.
-    pub const READY: &str = "ready";
+    pub const READY: &str = "stormglass: the boot is ready";
     /// The reply to a request that was carried out. Any other reply says why there is no copy.
     pub const DONE: &str = "done";
-    /// The last line on a copy's output is this word and the copy's raw status. The original writes it.
-    pub const ENDED: &str = "ended ";
+    /// The last line on a copy's output is these words and the copy's raw status. The original writes it.
+    pub const ENDED: &str = "stormglass: the copy has ended with ";
 }
 
 /// The process must end when its input does.
@@ -73,9 +73,9 @@ impl Drop for Resident {
 
 fn lines_of(output: PipeReader) -> Receiver<String> {
     let (send, lines) = channel();
-    let mut output = BufReader::new(output).lines().map_while(Result::ok);
+    let mut output = BufReader::new(output).split(b'\n').map_while(Result::ok);
 
-    std::thread::spawn(move || output.try_for_each(|line| send.send(line)));
+    std::thread::spawn(move || output.try_for_each(|line| send.send(String::from_utf8_lossy(&line).into())));
     lines
 }
 
@@ -126,7 +126,21 @@ impl Resident {
     pub fn ask(&mut self, question: &Value, within: Duration) -> Result<String, Unanswered> {
         // A process that has ended gives no answer, and its status then says why.
         let _ = self.tell(question);
+        self.next_line(within)
+    }
 
+    /// What follows the marker in the next line that has it. It is for a process in which a user's code may print too.
+    pub(crate) fn line_after(&mut self, marker: &str, within: Duration) -> Result<String, Unanswered> {
+        let begun = Instant::now();
+
+        loop {
+            if let Some((_, rest)) = self.next_line(within.saturating_sub(begun.elapsed()))?.split_once(marker) {
+                return Ok(rest.into());
+            }
+        }
+    }
+
+    fn next_line(&mut self, within: Duration) -> Result<String, Unanswered> {
         match self.answers.recv_timeout(within) {
             Ok(line) => match line.strip_prefix(CopyRequest::ENDED).and_then(|status| status.parse().ok()) {
                 Some(status) => Err(Unanswered::Ended(Ok(ExitStatus::from_raw(status)))),

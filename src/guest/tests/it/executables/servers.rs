@@ -94,3 +94,21 @@ fn a_second_disk_is_a_mount_that_faults_reach() {
         assert_eq!(shell("echo 2 >> /mnt/data/file; cat /mnt/data/file").run_on(sim, "db").stdout, "1\n");
     });
 }
+
+#[test]
+fn seeds_share_the_boot_of_an_executable() {
+    let boot = |sim: &guest::Sim| {
+        case("remembers").server(sim, "db");
+        sim.run_for(SEC);
+    };
+
+    build("servers", "-pie");
+    seeds(0..6).boot(boot).run(|sim| {
+        sim.kill("db").end();
+        sim.run_for(SEC);
+
+        // Each start prints the number of earlier ones, which it keeps in a mapped file.
+        let starts = Vec::from_iter(guest::output(sim, "db").lines().map(|line| line[..1].to_owned()));
+        assert_eq!(starts, ["0", "1"]);
+    });
+}

@@ -141,13 +141,13 @@ impl Engine for Glass {
     }
 
     fn stream(&self, domain: &str) -> Stream {
-        let Some(running) = self.current.get() else { return self.seed.stream(domain, 0) };
+        let Some(running) = self.current.get() else { return self.seed.get().stream(domain, 0) };
         let incarnation = self.hosts.borrow().process(running.process).incarnation;
         let mut streams = self.streams.borrow_mut();
         let count = streams.entry((running.process, domain.to_owned())).or_default();
         let entity = mix(u64::from(running.host.0) << 32 | u64::from(incarnation)) ^ *count;
         *count += 1;
-        self.seed.stream(domain, entity)
+        self.seed.get().stream(domain, entity)
     }
 
     fn tcp_listen(&self, addr: SocketAddr) -> io::Result<SocketKey> {

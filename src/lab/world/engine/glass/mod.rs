@@ -59,7 +59,7 @@ pub const CAPABILITIES: &[Row] = &[
 
 /// A world run by the glass engine.
 pub struct Glass {
-    seed: Seed,
+    seed: Cell<Seed>,
     budget: Budget,
     now: Cell<SimTime>,
     /// When the harness looks again.
@@ -110,7 +110,7 @@ impl Glass {
         // Whatever an earlier world of this thread left woken is nobody's now.
         waker::drain(&mut Vec::new());
         Self {
-            seed,
+            seed: Cell::new(seed),
             budget,
             now: Cell::new(SimTime::ZERO),
             slice_end: Cell::new(SimTime::ZERO),
@@ -128,6 +128,13 @@ impl Glass {
             panics: RefCell::default(),
             on_exit: RefCell::default(),
         }
+    }
+
+    /// From now on this seed orders the tasks, draws for the links, and gives the new streams.
+    pub(crate) fn reseed(&self, seed: Seed) {
+        self.seed.set(seed);
+        self.tasks.borrow_mut().reseed(seed.stream("sched", 0));
+        self.net.borrow_mut().reseed(seed);
     }
 
     fn trace(&self, host: Option<HostId>, kind: Kind) {

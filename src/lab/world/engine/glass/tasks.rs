@@ -33,6 +33,10 @@ impl Tasks {
         Self { slots: Vec::new(), free: Vec::new(), ready: VecDeque::new(), schedule, stream }
     }
 
+    pub const fn reseed(&mut self, stream: Stream) {
+        self.stream = stream;
+    }
+
     /// Adds a task, ready to run.
     pub fn insert(&mut self, process: ProcessId, name: &'static str, future: BoxFuture, now: SimTime) -> TaskId {
         let index = self.free.pop().unwrap_or(self.slots.len() as u32);

@@ -104,6 +104,13 @@ impl Links {
         Self { seed, default, all, by_hosts: BTreeMap::new(), carriers: BTreeMap::new() }
     }
 
+    pub(super) fn reseed(&mut self, seed: Seed) {
+        self.seed = seed;
+        for (link, place) in self.all.iter_mut().zip(0..) {
+            link.stream = seed.stream("net/reseeded link", place);
+        }
+    }
+
     /// The link from `src` to `dst`.
     pub fn id(&mut self, src: HostId, dst: HostId) -> LinkId {
         if src == dst {

@@ -273,6 +273,11 @@ impl Net {
         }
     }
 
+    /// From now on all links take their chance from this seed.
+    pub(crate) fn reseed(&mut self, seed: Seed) {
+        self.links.reseed(seed);
+    }
+
     /// The parameters.
     pub fn config(&self) -> &NetConfig {
         &self.config
