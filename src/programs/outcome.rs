@@ -64,6 +64,8 @@ pub struct Outcome {
     pub(crate) is_accepted_loss: bool,
     /// The hosts whose settings have allowed its losses.
     pub(crate) loss_holders: BTreeSet<String>,
+    /// The hosts and the pods whose restores may excuse a loss.
+    pub(crate) excusing_restores: BTreeSet<String>,
     /// Of a trial.
     pub(crate) facts: Facts,
     /// Whether a hunt has left the seed out. It then has no result.
@@ -98,6 +100,7 @@ impl Outcome {
             is_of_dependency: false,
             is_accepted_loss: false,
             loss_holders: BTreeSet::new(),
+            excusing_restores: BTreeSet::new(),
             facts: Facts::default(),
             is_skipped: false,
             is_last: false,

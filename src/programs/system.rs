@@ -132,8 +132,12 @@ impl Executables {
             return outcome;
         }
 
-        let mut steps = outcome.answer.planned().to_vec();
-        steps.retain(|step| !step.act().is_some_and(|act| self.excuses_loss(act, &outcome)));
+        let mut steps = Vec::new();
+        for (step, result) in outcome.answer.planned().iter().zip(outcome.answer.results()) {
+            if !step.act().is_some_and(|act| self.excuses_loss(act, result, &outcome)) {
+                steps.push(step.clone());
+            }
+        }
 
         let has_other_faults = steps.iter().filter_map(Planned::act).any(|act| act.kind.is_fault());
         if steps.len() == outcome.answer.planned().len() || !has_other_faults {
@@ -156,8 +160,8 @@ impl Executables {
         without
     }
 
-    /// Whether a step is a restore, or hits a database whose loss an HTTP service has inherited.
-    fn excuses_loss(&self, act: &Act, outcome: &Outcome) -> bool {
+    /// Whether a step is a restore that may lose data, or hits a database whose loss an HTTP service has inherited.
+    fn excuses_loss(&self, act: &Act, result: &StepResult, outcome: &Outcome) -> bool {
         let scenario = self.scenario();
         let mut stores = scenario.workloads.iter().filter_map(|workload| workload.store());
         let has_service = stores.any(|(system, _)| system == System::Http);
@@ -169,15 +173,11 @@ impl Executables {
             Some(role) => role.on.names().iter().any(is_holder),
             None => is_holder(&act.target),
         };
-        is_restore(act) && !self.must_survive(act, outcome) || has_service && hits_holder
-    }
 
-    /// Whether a restore has hit the only one of the hosts of `must_survive_disk_loss` that has had any.
-    fn must_survive(&self, restore: &Act, outcome: &Outcome) -> bool {
-        let restores = outcome.answer.planned().iter().filter_map(Planned::act).filter(|act| is_restore(act));
-        let redundant_targets = restores.map(|act| &act.target).filter(|target| self.scenario().is_redundant(target));
-
-        BTreeSet::from_iter(redundant_targets) == BTreeSet::from([&restore.target])
+        // A restore that has had no effect might have one without the other steps.
+        let may_lose_data =
+            !result.has_acted || result.hit.as_ref().is_some_and(|target| outcome.excusing_restores.contains(target));
+        is_restore(act) && may_lose_data || has_service && hits_holder
     }
 
     /// Finds out what a failure depends on.

@@ -34,6 +34,9 @@ pub struct StepResult {
     pub has_acted: bool,
     /// Why it never came.
     pub missed: Option<String>,
+    /// The host or the pod that its target has stood for.
+    #[serde(default)]
+    pub hit: Option<String>,
 }
 
 /// What the steps of one storm share while they come.
@@ -158,6 +161,7 @@ impl Sim {
             return self.miss(index, format!("both ends of `{name}` were `{}`", act.target));
         }
 
+        self.storms.borrow_mut().results[index].hit = Some(act.target.clone());
         let detail = self.carry_out(course, index, act);
         if let Planned::Act(planned) = &mut self.storms.borrow_mut().steps[index] {
             planned.detail = detail;

@@ -110,6 +110,7 @@ impl Play<'_> {
         outcome.is_accepted_loss =
             verdict == Verdict::DataLoss && evidence::unaccepted_losers(&losses, self.scenario).is_empty();
         outcome.loss_holders = losses.into_iter().flat_map(|loss| loss.holders).collect();
+        outcome.excusing_restores = self.session.sim.reporter().restores().into_iter().map(|own| own.target).collect();
         outcome.replay = order.recorded.as_ref().map(|recorded| Replay::of(&outcome, recorded));
 
         let has_wiped = order.is_canary && self.booted && !self.is_wipe_due.get();

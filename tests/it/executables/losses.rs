@@ -116,6 +116,17 @@ fn only_a_second_lost_disk_among_the_named_servers_excuses_a_loss() {
     restored("[idle, db]", "db").exits(10, "run s.yaml");
 }
 
+#[cfg_attr(feature = "all-tests", test)]
+fn a_restore_of_another_server_excuses_no_restore_that_names_a_role() {
+    let steps = "steps: [wait: 2s, restore_volumes: {target: idle, name: empty}, restore_volumes: {target: leader, name: empty}]";
+    let scenario =
+        lone_log(steps, "must_survive_disk_loss: db\nroles: {leader: {on: db, command: 'true'}}").read("s.yaml");
+
+    let place =
+        Place::new(&scenario.replace("servers:\n", "servers:\n  - {hosts: [idle], command: [sleep, '9999']}\n"));
+    place.exits(10, "run s.yaml");
+}
+
 #[test]
 fn a_pass_without_a_lost_disk_says_so() {
     let place = lone_log("steps: [wait: 1s, freeze: {target: db, for: 1s}]", "must_survive_disk_loss: db");
