@@ -89,3 +89,6 @@ touch mount/new
 umount mount
 sleep 0.5
 kill -0 "$daemon" 2>/dev/null || echo it has ended
+
+echo "== answers through a pipe"
+python3 "$(dirname "$0")/splice.py"

@@ -1,9 +1,10 @@
 name: fuse-calls
 about: Ordinary programs on a mount of bindfs print what they print on Linux.
 image:
-  packages: [bindfs, fuse3, mount]
+  packages: [bindfs, fuse3, mount, python3]
 files:
   /calls.sh: {from: calls.sh}
+  /splice.py: {from: splice.py}
   /calls.txt: {from: calls.txt}
 servers:
   - {hosts: [machine], command: [sleep, infinity]}

@@ -68,6 +68,7 @@ impl Process {
             SYS_close_range => self.after_flushes(self.close_range([a, b], c.int() as u32)).await,
             // Go falls back on this error only.
             SYS_splice => Err(Absent("", EINVAL)),
+            SYS_vmsplice => self.vmsplice(a, Buffers::vector(b, c)?, d.int() as u32).await,
             SYS_dup => self.fcntl(a, F_DUPFD, Arg::ZERO).await,
             SYS_dup2 => self.after_flushes(self.duplicate_to(a, b.int(), 0)).await,
             SYS_dup3 => {

@@ -11,10 +11,11 @@ use stormglass_lab::world::disk::FileId;
 
 use super::copies::Copies;
 use super::descriptor::{Access, Description, Object};
+use super::io::Buffers;
 use super::process::Process;
 use super::wait::WaitQueue;
 use super::{AGAIN, Errno, INVALID, Result, require};
-use crate::real::Ptr;
+use crate::real::{Arg, Ptr};
 
 const PIPE_CAPACITY: usize = 64 << 10;
 /// `fs.pipe-max-size`.
@@ -180,6 +181,20 @@ impl Description {
         }
         Ok(channel.capacity.get())
     }
+
+    /// Takes exactly so many bytes from a pipe, as a `splice` into the FUSE device does. None for any other object.
+    pub fn take_from_pipe(&self, len: usize) -> Option<Result<Vec<u8>>> {
+        let end = self.object_as::<PipeEnd>()?;
+        let take = || {
+            require(end.reads, libc::EBADF)?;
+            require(len <= end.pipe.channel.len(), libc::EINVAL)?;
+
+            let mut bytes = vec![0; len];
+            end.pipe.channel.read(&mut bytes, false)?;
+            Ok(bytes)
+        };
+        Some(take())
+    }
 }
 
 /// `event` if the condition holds.
@@ -294,6 +309,35 @@ impl Process {
             self.files.by_number(end as i32)?.access.set(Some(Access::only_for(self.user())));
         }
         into.write([reader as i32, writer as i32]).map(|()| 0)
+    }
+
+    /// It moves what fits, and waits only for a first byte. `O_NONBLOCK` has no effect on it.
+    ///
+    /// Differs: the bytes are copied, so a later store does not change them, and they take no more room than a write's.
+    pub(super) async fn vmsplice(&self, fd: Arg, buffers: Buffers, flags: u32) -> Result {
+        let known = libc::SPLICE_F_MOVE | libc::SPLICE_F_NONBLOCK | libc::SPLICE_F_MORE | libc::SPLICE_F_GIFT;
+        require(flags & !known == 0, libc::EINVAL)?;
+        let description = self.files.get(fd)?;
+        if buffers.len() == 0 {
+            return Ok(0);
+        }
+
+        let end = description.object_as::<PipeEnd>().ok_or(Errno(libc::EBADF))?;
+        let channel = &end.pipe.channel;
+        let buffers = buffers.part(0, channel.capacity.get());
+        let attempt = || {
+            if end.writes {
+                buffers.gather(|bytes| channel.write(bytes))
+            } else {
+                buffers.scatter(0, |into| channel.read(into, false))
+            }
+        };
+
+        if flags & libc::SPLICE_F_NONBLOCK != 0 {
+            return attempt();
+        }
+        let (queue, what) = if end.writes { (&channel.writers, "room to write") } else { (&channel.readers, "bytes") };
+        self.retry(queue, what, None, attempt).await
     }
 
     /// Opens a description's pipe again, if it has one.

@@ -173,6 +173,32 @@ static void pipes(void) {
     SHOW(status_of(one[0]).st_ino == status_of(other[0]).st_ino);
 }
 
+static void pages_in_pipes(void) {
+    static _Alignas(4096) char pages[3 * 4096];
+    struct iovec words[] = {{"one ", 4}, {"two", 3}}, large = {pages, sizeof pages}, into = {text, 99};
+    int ends[2];
+    pipe(ends);
+
+    SHOW(vmsplice(ends[1], words, 2, 0));
+    SHOW(vmsplice(ends[0], &into, 1, 0));
+    puts(text);
+    SHOW(vmsplice(ends[0], &into, 1, SPLICE_F_NONBLOCK));
+    SHOW(vmsplice(ends[1], words, 2, 0x100));
+    SHOW(vmsplice(new_file("no pipe"), words, 2, 0));
+
+    SHOW(fcntl(ends[1], F_SETPIPE_SZ, 2 * 4096));
+    SHOW(vmsplice(ends[1], &large, 1, 0));
+    SHOW(vmsplice(ends[1], &large, 1, SPLICE_F_NONBLOCK));
+
+    if (!fork()) _exit(usleep(50000) + read(ends[0], pages, 4096));
+    SHOW(vmsplice(ends[1], &large, 1, 0));
+    wait(NULL);
+
+    signal(SIGPIPE, SIG_IGN);
+    close(ends[0]);
+    SHOW(vmsplice(ends[1], words, 2, 0));
+}
+
 static void watches(void) {
     int fd = inotify_init1(IN_NONBLOCK);
     mkdir("watched", 0755);
@@ -342,6 +368,6 @@ int main(int count, char **args) {
 #define CASE(name) if (count > 1 && !strcmp(args[1], #name)) return name(), 0
     setvbuf(stdout, NULL, _IONBF, 0);
     CASE(system_v); CASE(unix_sockets); CASE(ports); CASE(pipes); CASE(watches); CASE(holes); CASE(names); CASE(locks); CASE(signals);
-    CASE(waiters); CASE(jail); CASE(wall_deadline); CASE(remembers);
+    CASE(waiters); CASE(pages_in_pipes); CASE(jail); CASE(wall_deadline); CASE(remembers);
     return 2;
 }

@@ -16,9 +16,19 @@ fn they_see_what_they_see_on_the_real_kernel() {
     let program = build("servers", "-pie");
 
     seeds(0..2).shrink_for(Duration::ZERO).run(|sim| {
-        for name in
-            ["system_v", "unix_sockets", "ports", "pipes", "watches", "holes", "names", "locks", "signals", "waiters"]
-        {
+        for name in [
+            "system_v",
+            "unix_sockets",
+            "ports",
+            "pipes",
+            "watches",
+            "holes",
+            "names",
+            "locks",
+            "signals",
+            "waiters",
+            "pages_in_pipes",
+        ] {
             compare_with_real(sim, &program, name, name);
         }
     });

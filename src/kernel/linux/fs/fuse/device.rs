@@ -98,8 +98,10 @@ impl Object for FuseDevice {
 impl Process {
     /// Carries out a call on the device; none if it is the same as on any descriptor.
     pub(super) async fn device_call(&self, open: &Description, number: i64, args: [Arg; 6]) -> Result<Option<usize>> {
-        let Some(device) = open.object_as::<FuseDevice>() else { return Ok(None) };
         let [_, b, c, _, e, _] = args;
+        let Some(device) = open.object_as::<FuseDevice>() else {
+            return if number == libc::SYS_splice { self.splice_answer(open, c, e.size()) } else { Ok(None) };
+        };
 
         let result = match number {
             libc::SYS_read => self.read_request(open, device, &Buffers::one(b, c)).await,
@@ -121,6 +123,14 @@ impl Process {
             _ => return Ok(None),
         };
         result.map(Some)
+    }
+
+    /// A `splice` of one whole answer from a pipe into the device; none between any other descriptors.
+    fn splice_answer(&self, from: &Description, to: Arg, len: usize) -> Result<Option<usize>> {
+        let to = self.files.get(to)?;
+        let Some(device) = to.object_as::<FuseDevice>() else { return Ok(None) };
+
+        from.take_from_pipe(len).map(|message| device.receive(&message?)).transpose()
     }
 
     async fn read_request(&self, open: &Description, device: &FuseDevice, into: &Buffers) -> Result {
