@@ -420,8 +420,8 @@ impl Process {
             | libc::F_OFD_GETLK
             | libc::F_OFD_SETLK
             | libc::F_OFD_SETLKW => self.record_lock(&description, command, argument.ptr()).await,
-            libc::F_GETPIPE_SZ => description.pipe_size(None),
-            libc::F_SETPIPE_SZ => description.pipe_size(Some(argument.int() as usize)),
+            libc::F_GETPIPE_SZ => description.pipe_size(),
+            libc::F_SETPIPE_SZ => description.set_pipe_size(argument.int() as u32, self.is_privileged()),
             _ => Err(Absent("", libc::EINVAL)),
         }
     }

@@ -167,19 +167,27 @@ impl Drop for PipeEnd {
 }
 
 impl Description {
-    /// `F_GETPIPE_SZ`, or `F_SETPIPE_SZ`.
-    pub fn pipe_size(&self, wanted: Option<usize>) -> Result {
-        let channel = &self.object_as::<PipeEnd>().ok_or(Errno(libc::EBADF))?.pipe.channel;
+    fn channel_of_pipe(&self) -> Result<&Channel> {
+        Ok(&self.object_as::<PipeEnd>().ok_or(Errno(libc::EBADF))?.pipe.channel)
+    }
 
-        if let Some(wanted) = wanted {
-            require(wanted <= LARGEST_PIPE, libc::EPERM)?;
-            let size = wanted.next_power_of_two().max(libc::PIPE_BUF);
-            require(size >= channel.len(), libc::EBUSY)?;
+    /// `F_GETPIPE_SZ`.
+    pub fn pipe_size(&self) -> Result {
+        Ok(self.channel_of_pipe()?.capacity.get())
+    }
 
-            channel.capacity.set(size);
-            channel.writers.wake();
-        }
-        Ok(channel.capacity.get())
+    /// `F_SETPIPE_SZ`. Only a privileged caller can make a pipe larger than `fs.pipe-max-size`.
+    pub fn set_pipe_size(&self, wanted: u32, is_privileged: bool) -> Result {
+        let channel = self.channel_of_pipe()?;
+        require(wanted <= 1 << 31, libc::EINVAL)?;
+
+        let size = (wanted as usize).next_power_of_two().max(libc::PIPE_BUF);
+        require(is_privileged || size <= LARGEST_PIPE.max(channel.capacity.get()), libc::EPERM)?;
+        require(size >= channel.len(), libc::EBUSY)?;
+
+        channel.capacity.set(size);
+        channel.writers.wake();
+        Ok(size)
     }
 
     /// Takes exactly so many bytes from a pipe, as a `splice` into the FUSE device does. None for any other object.

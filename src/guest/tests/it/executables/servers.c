@@ -199,6 +199,12 @@ static void pages_in_pipes(void) {
     SHOW(vmsplice(ends[1], words, 2, 0));
 }
 
+static void large_pipe(void) {
+    int ends[2];
+    pipe(ends);
+    printf("%d\n", fcntl(ends[1], F_SETPIPE_SZ, (1 << 20) + 4096));
+}
+
 static void watches(void) {
     int fd = inotify_init1(IN_NONBLOCK);
     mkdir("watched", 0755);
@@ -368,6 +374,6 @@ int main(int count, char **args) {
 #define CASE(name) if (count > 1 && !strcmp(args[1], #name)) return name(), 0
     setvbuf(stdout, NULL, _IONBF, 0);
     CASE(system_v); CASE(unix_sockets); CASE(ports); CASE(pipes); CASE(watches); CASE(holes); CASE(names); CASE(locks); CASE(signals);
-    CASE(waiters); CASE(pages_in_pipes); CASE(jail); CASE(wall_deadline); CASE(remembers);
+    CASE(waiters); CASE(pages_in_pipes); CASE(jail); CASE(wall_deadline); CASE(remembers); CASE(large_pipe);
     return 2;
 }

@@ -34,6 +34,17 @@ fn they_see_what_they_see_on_the_real_kernel() {
     });
 }
 
+/// The real answer depends on the capabilities of whoever runs the test, so this is the rule of fcntl(2).
+#[test]
+fn only_root_makes_a_pipe_of_more_than_a_mebibyte() {
+    build("servers", "-pie");
+
+    seeds(0..1).run(|sim| {
+        assert_eq!(case("large_pipe").user(0, 0).run_on(sim, "db").stdout, "2097152\n");
+        assert_eq!(case("large_pipe").user(1000, 1000).run_on(sim, "db").stdout, "-1\n");
+    });
+}
+
 #[test]
 fn no_path_leaves_the_root_that_chroot_has_set() {
     build("servers", "-pie");

@@ -111,7 +111,7 @@ impl Process {
             // libfuse reads into a pipe if the daemon can pass written data on, and has no fallback.
             libc::SYS_splice => {
                 let pipe = self.files.get(c)?;
-                let request = self.next_request(open, device, e.size().min(pipe.pipe_size(None)?)).await?;
+                let request = self.next_request(open, device, e.size().min(pipe.pipe_size()?)).await?;
                 pipe.object.write(self, &request)
             }
             libc::SYS_ioctl if b.int() as u32 == CLONE => {
