@@ -46,7 +46,9 @@ fn stalls_of(host: &str, attempts: &[Attempt]) -> Vec<Stall> {
     let mut last_success = SimTime::ZERO;
     for success in successes {
         let own_start = success.began.max(last_success);
-        let from = since(last_success).first().map_or(own_start, |first| first.began.min(own_start));
+        // A success that has taken no time began at its own end, and is no part of the next stall.
+        let is_open = |attempt: &&Attempt| !attempt.has_succeeded || attempt.ended > last_success;
+        let from = since(last_success).iter().find(is_open).map_or(own_start, |first| first.began.min(own_start));
 
         stalls.push(Stall { host: host.into(), from, until: success.ended, has_ended: true });
         last_success = success.ended;
@@ -85,5 +87,16 @@ mod tests {
             .into_iter()
             .map(|stall| (stall.until.since(stall.from).as_secs(), stall.has_ended));
         assert_eq!(Vec::from_iter(found), [(1, true), (1, true), (7, true), (5, false)]);
+    }
+
+    #[test]
+    fn the_pause_after_a_success_that_took_no_time_is_no_stall() {
+        let instant = |second| {
+            let at = SimTime::from_secs(second);
+            Attempt { began: at, ended: at, has_succeeded: true }
+        };
+
+        let stalls = stalls_of("app", &[instant(1), instant(60)]);
+        assert!(stalls.iter().all(|stall| stall.from == stall.until), "{stalls:?}");
     }
 }
