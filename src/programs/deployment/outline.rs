@@ -36,6 +36,10 @@ pub struct Outline {
     pub mounts_code: bool,
     /// Whether it has `depends_on`.
     pub uses_others: bool,
+    /// Whether a service with the team's own code has it in `depends_on`.
+    pub is_used_by_own_code: bool,
+    /// Whether its mounts reach its node, as those of a FUSE daemon's pod do.
+    pub shares_mounts: bool,
 }
 
 impl Outline {
@@ -66,6 +70,7 @@ fn of_service(container: &Container, deployment: &Deployment) -> Outline {
         }
     }
 
+    let is_built = |own: &Container| deployment.images.get(&own.image).is_some_and(|image| image.build.is_some());
     let network = &container.network;
     Outline {
         name: container.service.clone(),
@@ -77,9 +82,13 @@ fn of_service(container: &Container, deployment: &Deployment) -> Outline {
         command: Vec::from_iter(container.entrypoint.iter().chain(&container.command).flatten().cloned()).join(" "),
         settings: settings.join("\n"),
         is_job: all.iter().any(|other| other.depends_on.get(&container.service) == Some(&Condition::Completed)),
-        is_built: deployment.images.get(&container.image).is_some_and(|image| image.build.is_some()),
+        is_built: is_built(container),
         mounts_code: mounts_code(container),
         uses_others: !container.depends_on.is_empty(),
+        is_used_by_own_code: all
+            .iter()
+            .any(|other| other.depends_on.contains_key(&container.service) && (is_built(other) || mounts_code(other))),
+        shares_mounts: false,
     }
 }
 

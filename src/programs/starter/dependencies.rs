@@ -88,7 +88,12 @@ fn is_stock(server: &Outline, unknown: &[&Outline]) -> bool {
         return !unknown.iter().any(|other| (other.has_own_code() || !is_exporter(other)) && is_related(other));
     }
 
-    // A proxy has the team's own configuration. But the team may well pull the application behind it.
+    // A proxy that the application calls, and that is the door to nothing, is a server like any other.
+    if is_proxy(server) && server.is_used_by_own_code && !server.uses_others && server.published.is_empty() {
+        return true;
+    }
+
+    // Any other proxy has the team's own configuration. But the team may well pull the application behind it.
     let own = Vec::from_iter(unknown.iter().filter(|other| other.has_own_code() && !is_proxy(other)));
     if own.is_empty() || own.iter().any(|other| is_related(other)) || is_proxy(server) {
         return false;
@@ -136,6 +141,7 @@ mod tests {
         for server in &mut all {
             server.mounts_code = server.command.contains("mounted");
             server.uses_others = server.command.contains("depends");
+            server.is_used_by_own_code = server.command.contains("called");
         }
         among(&all, false).map(|names| Vec::from_iter(names).join(" "))
     }
@@ -166,6 +172,12 @@ mod tests {
                 "{own}"
             );
         }
+    }
+
+    #[test]
+    fn a_proxy_is_a_dependency_only_behind_the_application() {
+        assert_eq!(dependencies(&["web shop mounted", "store nginx called"]).as_deref(), Some("store"));
+        assert_eq!(dependencies(&["web shop mounted", "edge nginx called depends"]).as_deref(), Some(""));
     }
 
     #[test]

@@ -108,10 +108,11 @@ fn coverage_of_application(servers: &[Outline], dependencies: &BTreeSet<String>,
 
     let own_services =
         if own.is_empty() { "none, so your code runs only within the tests".into() } else { listed(&own) };
-    let mut lines = vec![format!("your services: {own_services}")];
-    if !dependencies.is_empty() {
-        lines.push(format!("their dependencies: {}; correct `dependencies` if that is wrong", listed(dependencies)));
-    }
+    let stock_services = if dependencies.is_empty() { "none".into() } else { listed(dependencies) };
+    let mut lines = vec![
+        format!("your services: {own_services}"),
+        format!("their dependencies: {stock_services}; correct `dependencies` if that is wrong"),
+    ];
 
     if has_tests {
         lines.push("covered: what your tests call; they must pass before the faults, and after them".into());
