@@ -29,7 +29,7 @@ pub const ASSESSED: [(&str, &str); 13] = [
     (HOUR_DOWN, "it is killed, and is down for an hour"),
 ];
 /// Those of a hunt, in their order. A restart of the JVM costs more than most failures, so the failovers come first.
-const HUNTED: [&str; 19] = [
+const HUNTED: [&str; 20] = [
     UNSEEN_FAILOVER,
     PRIMARY_CRASH,
     "restart",
@@ -46,6 +46,7 @@ const HUNTED: [&str; 19] = [
     "refused",
     "silence",
     "lost-at-message-4",
+    "lost-at-reconnect",
     OLDER_VOLUME,
     EMPTY_VOLUME,
     HOUR_DOWN,
@@ -245,7 +246,9 @@ impl Scenario {
                 let cut = each("partition", "from", &callers, &json!({"to": all, "for": "70s"}));
                 vec![cut, each("reset_connections", "from", &callers, &json!({"to": all})), kill("45s")]
             }
-            // It hangs and then vanishes, at one message of the application's recovery.
+            // Its kernel takes the new connections and their first messages, which nobody ever answers.
+            "lost-at-reconnect" => vec![on_hosts("freeze", "6s"), reset(), wait("4s"), on_hosts("silent_kill", "2s")],
+            // It hangs and then vanishes, after one message of the application's recovery.
             _ => {
                 let nth = name.strip_prefix("lost-at-message-").and_then(|nth| nth.parse::<u32>().ok());
                 let nth = nth.ok_or("there is no such failure")?;
