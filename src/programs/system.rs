@@ -21,6 +21,7 @@ use stormglass_lab::harness::search::files;
 
 use crate::evidence::MustAct;
 use crate::outcome::Verbosity;
+use crate::play::SILENT;
 use crate::pool::Pool;
 use crate::runner::STOPPED_EARLY;
 use crate::scenario::{System, plan_of, tests_of_plan};
@@ -424,7 +425,7 @@ impl SystemUnderTest for Executables {
         }
     }
 
-    fn failure_files(&self, _: &Input, outcome: &Outcome, signature: &str) -> io::Result<Option<FailureFiles>> {
+    fn failure_files(&self, input: &Input, outcome: &Outcome, signature: &str) -> io::Result<Option<FailureFiles>> {
         // A run that was killed has told no steps. Written steps that had no effect are in their own file already.
         let has_idle_steps = outcome.verdict == Verdict::Vacuous && outcome.answer.failure.is_none();
         if outcome.trace_hash().is_empty() && outcome.answer.failure.is_none() || has_idle_steps {
@@ -435,9 +436,17 @@ impl SystemUnderTest for Executables {
         let mut files = vec![(format!("{signature}.yaml"), plan.text()?)];
         files.extend(self.describe(outcome, signature));
 
+        // Only the failure that has led to a silence tells its causes apart.
+        let variant = match &input.small {
+            Some(Small::Failure(failure)) if signature.ends_with(&SILENT.replace(' ', "-")) => {
+                format!("{} after {}", plan.name, failure.name)
+            }
+            _ => plan.name.clone(),
+        };
+
         Ok(Some(FailureFiles {
-            scenario: plan.name.clone(),
-            variant: plan.name,
+            scenario: plan.name,
+            variant,
             steps: outcome.answer.planned().len(),
             files,
             has_timeline: ![Verdict::OverBudget, Verdict::Nondeterministic].contains(&outcome.verdict),

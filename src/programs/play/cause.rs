@@ -15,6 +15,8 @@ use crate::runner::{SLICE, last_lines};
 use crate::stage::Logged;
 use crate::workload::Workload;
 
+/// The finding of a service that has logged no lasting error. Many causes share it.
+pub const SILENT: &str = "stops working in silence";
 /// At most so many services get a trial restart.
 const MOST_TRIALS: usize = 6;
 /// The time that a service has to stop in order, and the time that it has to be ready again.
@@ -145,7 +147,7 @@ impl Play<'_> {
         let state = if is_cured { "has stopped working until its restart" } else { "keeps failing" };
         let (name, logs) = match lasting_error {
             Some(error) => (format!("stops working: {}", error.headline), format!("and logs: {}", error.headline)),
-            None => ("stops working in silence".into(), "and prints no error after the faults".into()),
+            None => (SILENT.into(), "and prints no error after the faults".into()),
         };
 
         let mut text = format!("{symptom}\n  `{service}` {state}, {logs}");

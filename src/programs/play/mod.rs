@@ -27,6 +27,7 @@ use stormglass_lab::session::{Panic, Session};
 
 pub use self::ahead::in_fork;
 use self::calm::Calm;
+pub use self::cause::SILENT;
 pub use self::trial::Facts;
 use crate::evidence;
 use crate::log::Log;
