@@ -125,7 +125,8 @@ impl Linked {
         let _alive = self.kernel.names.alive(id);
         loop {
             let (fuel, has_rivals) = (self.fuel(), self.has_rivals());
-            let atomics = if has_rivals && !spinner.is_spinning() { scheduler.temper.atomics(turns) } else { 0 };
+            let may_search = has_rivals && !spinner.is_spinning();
+            let atomics = if may_search { scheduler.temper.atomics(turns, &self.kernel.guests.threaded) } else { 0 };
             let mut turn = Turn { clocks: self.clocks(), fuel, ticks, atomics, ..spinner.next_turn(self) };
             let request = thread.resume(answer, &mut turn);
             scheduler.reading.set(turn.clocks[0]);

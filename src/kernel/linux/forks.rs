@@ -21,6 +21,8 @@ pub type Rearm = fn() -> io::Result<()>;
 pub struct Guests {
     all: RefCell<Vec<Weak<Process>>>,
     rearm: Cell<Option<Rearm>>,
+    /// How many of them have had several threads.
+    pub threaded: Cell<u64>,
 }
 
 impl Guests {
