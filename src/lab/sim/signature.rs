@@ -34,6 +34,8 @@ struct Clues {
     panics: Vec<(SimTime, String, String)>,
     /// By host: the error that a guest's `main` returned.
     errors: BTreeMap<String, String>,
+    /// By host: the last line of its standard error.
+    last_lines: BTreeMap<String, String>,
 }
 
 thread_local! {
@@ -60,14 +62,18 @@ pub(crate) fn watch() {
     CLUES.set(Some(Clues::default()));
 }
 
-/// Records the line that Rust prints when `main` returns an error. The exit status is 1 for every error.
+/// Records what a guest says before it exits, since its exit status is mostly 1 for every error.
 pub(crate) fn observe(host: &str, event: &Kind) {
     match event {
-        Kind::Boot(..) => note(|all| drop(all.errors.remove(host))),
+        Kind::Boot(..) => note(|all| {
+            all.errors.remove(host);
+            all.last_lines.remove(host);
+        }),
         Kind::Log { target, message, .. } if &**target == "stderr" => {
             if let Some(error) = message.strip_prefix("Error: ") {
                 note(|all| drop(all.errors.insert(host.into(), error.into())));
             }
+            note(|all| drop(all.last_lines.insert(host.into(), message.to_string())));
         }
         _ => {}
     }
@@ -163,7 +169,8 @@ impl Naming<'_> {
 
         let error = masked(error);
         let (status, line) = error.split_once("\n  ").map_or((&*error, None), |(status, line)| (status, Some(line)));
-        let line = line.or_else(|| self.clues.errors.get(self.host).map(String::as_str));
+        let last_line = self.clues.last_lines.get(self.host).filter(|_| status.starts_with("exit status "));
+        let line = line.or_else(|| self.clues.errors.get(self.host).or(last_line).map(String::as_str));
 
         let name = dashed(&format!("{status} {}", self.words_of_line(line.unwrap_or_default())));
         joined(name, self.clues.location(self.at, &error).map_or("", short_location))

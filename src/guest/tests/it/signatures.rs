@@ -63,6 +63,12 @@ fn checks_and_exits_differ_by_their_error() {
         ("exit-status-1-os-code-kind-notfound", |sim, host| {
             guest::background(sim, host, || std::fs::remove_file("/x"))
         }),
+        ("exit-status-1-fatal-no-header", |sim, host| {
+            guest::background(sim, host, || {
+                eprintln!("fatal: no header");
+                std::process::ExitCode::FAILURE
+            })
+        }),
         ("exit-status-7", |sim, host| guest::call_on(sim, host, |()| std::process::exit(7), ())),
         ("assertion-failed-stale-signatures-rs-", |_, _| guest::lab::always!(black_box(false), "stale")),
         ("the-last", |sim, host| sim.client(host, async { Err::<(), _>("the last scan of the table has a gap") })),
