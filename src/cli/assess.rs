@@ -30,6 +30,7 @@ Exit codes: 0; 11 above --max-outage, or if an application stays broken; 20 with
 
 Examples:
   stormglass assess shop
+  stormglass assess examples/juicefs/storm.yaml --seeds 0..5
   stormglass assess dataset.yaml runtime.yaml
   stormglass assess dataset.yaml three-masters.yaml --against dataset.yaml one-master.yaml
   stormglass assess cache.yaml --max-outage 30s --fail-on data-loss --format junit > assess.xml
@@ -40,11 +41,11 @@ Examples:
 /// Most seeds of one failure: their outcomes are kept in memory.
 const SEEDS_MAX: usize = 1000;
 
-/// Measure the outages that common failures cause, in your application or in a Dataset and its runtime.
+/// Measure the outages that common failures cause, in your application, your file system, or a Dataset and its runtime.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {
-    /// The scenario of an application. Or files or folders with a Dataset, its runtime, other objects such as Secrets, and Chaos Mesh experiments, each
+    /// The scenario of an application or of a file system. Or files or folders with a Dataset, its runtime, other objects such as Secrets, and Chaos Mesh experiments, each
     /// file of which becomes one more failure; `-` is standard input.
     #[arg(required = true, value_name = "MANIFEST")]
     manifests: Vec<String>,
@@ -54,7 +55,7 @@ pub struct Args {
     /// Measure real Alluxio 2.9 from this directory, and print the model's figures beside it.
     #[arg(long, value_name = "DIR", conflicts_with = "against")]
     upstream: Option<PathBuf>,
-    /// The seeds of each failure, at most 1,000 [default: 0..20; 0..2 with --upstream; 0..1 for an application].
+    /// The seeds of each failure, at most 1,000 [default: 0..20; 0..2 with --upstream; 0..1 for a scenario].
     #[arg(long, value_name = "A..B")]
     pub seeds: Option<Seeds>,
     /// Run only these failures [default: all but storm].
@@ -89,7 +90,7 @@ pub struct Args {
     pub max_outage: Option<Span>,
     /// Fail if any run loses data, or if the configuration allows a known loss of the real release.
     #[arg(long, value_enum, value_name = "VERDICT")]
-    fail_on: Option<FailOn>,
+    pub fail_on: Option<FailOn>,
     /// A file with the signatures of the known losses that --fail-on accepts, one on each line.
     #[arg(long, value_name = "FILE", requires = "fail_on")]
     known: Option<PathBuf>,
@@ -139,8 +140,8 @@ fn up_to_an_hour(text: &str) -> Result<Span, String> {
 }
 
 impl Args {
-    /// A flag that is given, and applies only to the cache.
-    pub fn flag_of_cache(&self) -> Option<&'static str> {
+    /// A flag that is given, and applies only to the cache. The assessment of a file system takes `--fail-on` too.
+    pub fn flag_of_cache(&self, is_of_file_system: bool) -> Option<&'static str> {
         let flags = [
             ("--upstream", self.upstream.is_some()),
             ("--for", self.lasting != Span::secs(60)),
@@ -151,7 +152,8 @@ impl Args {
             ("--fluid", Ok(self.fluid) != fluid("v10")),
             ("--fuse-recovery", self.fuse_recovery),
             ("--store-latency", self.store_latency != Span::millis(10)),
-            ("--fail-on", self.fail_on.is_some()),
+            ("--fail-on", self.fail_on.is_some() && !is_of_file_system),
+            ("--known", self.known.is_some()),
         ];
         flags.into_iter().find(|(_, is_given)| *is_given).map(|(flag, _)| flag)
     }

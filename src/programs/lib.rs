@@ -28,6 +28,7 @@ mod deployment;
 mod docker_script;
 mod duties;
 mod evidence;
+mod file_system;
 mod images;
 mod log;
 mod outages;
@@ -52,6 +53,7 @@ pub use stormglass_lab::__private::driver::Verdict;
 
 pub use self::docker_script::DockerScript;
 pub use self::duties::Coverage;
+pub use self::file_system::OF_FILE_SYSTEM;
 pub use self::outcome::{Outcome, Verbosity};
 pub use self::pool::Outputs;
 pub use self::scenario::{Scenario, parse_time, schema};

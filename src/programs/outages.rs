@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use stormglass_kernel::reports::Stall;
+use stormglass_kernel::reports::{Stall, Traffic};
 use stormglass_lab::__private::PastFault;
 use stormglass_lab::__private::driver::counted;
 use stormglass_lab::base::SimTime;
@@ -21,6 +21,8 @@ const NOTABLE_SECONDS: f64 = 5.0;
 pub struct Outages {
     pub failovers: Vec<Failover>,
     pub stalls: Vec<FaultStalls>,
+    pub reads: Traffic,
+    pub writes: Traffic,
 }
 
 /// Times are in seconds.

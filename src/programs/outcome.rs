@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use stormglass_kernel::reports::Traffic;
 use stormglass_lab::__private::driver::{ACCEPTED_LOSS, Canary, NeedsClockStep, OnExt4, Verdict, counted, counter};
 use stormglass_lab::base::visible;
 use stormglass_lab::session::Answer;
@@ -125,6 +126,11 @@ impl Outcome {
     /// Whether its verdict is a data loss that the scenario accepts.
     pub fn has_only_accepted_loss(&self) -> bool {
         self.verdict == Verdict::DataLoss && self.is_accepted_loss
+    }
+
+    /// What its clients have seen of their reads, and of their writes.
+    pub const fn traffic(&self) -> [Traffic; 2] {
+        [self.outages.reads, self.outages.writes]
     }
 
     /// The name of its failure folder; none after a pass or an excused run.

@@ -9,8 +9,8 @@ use stormglass_lab::__private::driver::UsualFailure;
 use stormglass_lab::__private::{EMPTY_SNAPSHOT, Planned};
 use stormglass_lab::harness::value::Span;
 
-use crate::Scenario;
 use crate::scenario::{RunKeys, System, TEST_RUNNER, read_steps};
+use crate::{OF_FILE_SYSTEM, Scenario};
 
 /// The failures of an assessment, each with what happens. The cheap ones come first.
 pub const ASSESSED: [(&str, &str); 13] = [
@@ -135,6 +135,9 @@ impl Scenario {
 
     /// This scenario as `assess` runs it. The error says why it cannot be assessed.
     pub fn for_assessment(mut self) -> Result<Self, String> {
+        if self.is_file_system() {
+            return self.for_assessment_of_mount();
+        }
         if let Some(why) = self.why_without_usual_failures() {
             return Err(why.into());
         }
@@ -176,8 +179,11 @@ impl Scenario {
         all
     }
 
-    /// The names of the services and the roles that have usual failures.
-    pub fn assessed_dependencies(&self) -> Vec<String> {
+    /// The names of the services and the roles on which `assess` tries a failure.
+    pub fn assessed_parts(&self, failure: &str) -> Vec<String> {
+        if self.is_file_system() {
+            return self.parts_hit_by(failure);
+        }
         self.usual_targets().iter().map(|dependency| dependency.name.into()).collect()
     }
 
@@ -265,18 +271,28 @@ impl Scenario {
         Ok([wait(if dependency.is_role { WARM_UP_OF_REPLICAS } else { WARM_UP }), steps.concat()].concat())
     }
 
-    /// The error says why this dependency cannot have that failure.
+    fn checked_steps(&self, written: &[Value]) -> Result<Vec<Planned>, String> {
+        // Each step has its duration, so the length of the run can follow from them.
+        let numbered = read_steps(written, Span::secs(24 * 3600))?;
+        let steps = Vec::from_iter(numbered.into_iter().map(|entry| entry.step));
+
+        steps.iter().try_for_each(|step| self.validate_step(step))?;
+        Ok(steps)
+    }
+
+    /// The error says why this dependency, or this part of a file system, cannot have that failure.
     pub(crate) fn script_of(&self, failure: &UsualFailure) -> Result<Script, String> {
+        if self.is_file_system() && OF_FILE_SYSTEM.iter().any(|(name, _)| *name == failure.name) {
+            let steps = self.checked_steps(&self.steps_on_file_system(failure)?)?;
+            return Ok(Script { steps, run_keys: self.run_keys() });
+        }
+
         if let Some(why) = self.why_without_usual_failures() {
             return Err(why.into());
         }
         let all = self.usual_targets();
         let dependency = all.iter().find(|dependency| dependency.name == failure.of).ok_or("it is no dependency")?;
-
-        // Each step has its duration, so the length of the run can follow from them.
-        let numbered = read_steps(&self.written_steps(&failure.name, dependency)?, Span::secs(24 * 3600))?;
-        let steps = Vec::from_iter(numbered.into_iter().map(|entry| entry.step));
-        steps.iter().try_for_each(|step| self.validate_step(step))?;
+        let steps = self.checked_steps(&self.written_steps(&failure.name, dependency)?)?;
 
         let mut run_keys = RunKeys { lasting: Span(end_of(&steps) + AFTERMATH), ..self.run_keys() };
         if failure.name == PRIMARY_CRASH {

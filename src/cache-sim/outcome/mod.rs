@@ -5,7 +5,7 @@
 
 pub mod record;
 pub mod compare;
-pub(crate) mod outage;
+pub mod outage;
 pub(crate) mod pairs;
 pub(crate) mod placement;
 pub mod progress;

@@ -61,16 +61,19 @@ pub(super) fn marks(assessment: &Assessment) -> Vec<&'static str> {
     marks
 }
 
+/// The title of a table whose cells are [`times`].
+pub const STALLS: &str = "longest stall of a run: median / p95 / max over the runs";
+
+/// The cell of one kind of call.
+pub fn times(spread: Option<Spread>) -> String {
+    let Some(spread) = spread else { return UNKNOWN.into() };
+
+    let times = [spread.median_ms, spread.p95_ms, spread.max_ms].map(|millis| format!("{:.1}", millis as f64 / 1000.0));
+    format!("{} s{}", times.join(" / "), if spread.unrecovered > 0 { " +" } else { "" })
+}
+
 /// The table of outages. Its title explains the three figures of a cell.
 pub(super) fn figures(assessment: &Assessment) -> Table {
-    let times = |spread: Option<Spread>| match spread {
-        None => UNKNOWN.to_owned(),
-        Some(spread) => {
-            let times =
-                [spread.median_ms, spread.p95_ms, spread.max_ms].map(|millis| format!("{:.1}", millis as f64 / 1000.0));
-            format!("{} s{}", times.join(" / "), if spread.unrecovered > 0 { " +" } else { "" })
-        }
-    };
     let line = |(name, _, row): (String, usize, &Row)| {
         let (failed, calls) = row
             .reads
@@ -85,11 +88,7 @@ pub(super) fn figures(assessment: &Assessment) -> Table {
         vec![name, row.runs.to_string(), times(row.reads), times(row.warm_reads), times(row.writes), failed, lost]
     };
     let columns = ["FAILURE", "RUNS", "COLD READS", "WARM READS", "WRITES", "FAILED CALLS", "RUNS WITH LOSS"];
-    table(
-        "longest stall of a run: median / p95 / max over the runs",
-        &columns,
-        rows(assessment).into_iter().map(line).collect(),
-    )
+    table(STALLS, &columns, rows(assessment).into_iter().map(line).collect())
 }
 
 /// A titled list whose items may end in a command.

@@ -1,12 +1,14 @@
-//! `stormglass assess` on an application: what each usual failure of each dependency does to its tests.
+//! `stormglass assess` on a scenario of executables: what each usual failure does to an application's tests, or to the
+//! clients of a file system.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass_cache_sim::search::assess::replace;
-use stormglass_programs::{ASSESSED, Executables, Outcome, Scenario, Verbosity, Verdict, prolonged};
+use stormglass_programs::{Executables, Outcome, Scenario, Verbosity, Verdict, prolonged};
 
-use super::assessment::{Assessment, Cell, Effect};
+use super::assessment::{Assessment, Cell, Effect, Limits, Subject};
+use super::stall_table::Figures;
 use crate::base::Seed;
 use crate::cli::assess::Args;
 use crate::cli::run::{Format, bar};
@@ -19,7 +21,7 @@ use crate::harness::search::{child, files};
 const HEAD_OF_PLAN: &str = "# Written by stormglass ";
 
 /// One scenario, with the folder of its plans.
-struct Application {
+struct Assessed {
     path: String,
     system: Executables,
     folder: PathBuf,
@@ -32,7 +34,11 @@ enum Stopped {
     Unbooted(Box<Outcome>),
 }
 
-impl Application {
+impl Assessed {
+    fn subject(&self) -> Subject {
+        if self.system.scenario().is_file_system() { Subject::FileSystem } else { Subject::Application }
+    }
+
     fn load(path: &str, folder: PathBuf, timeout: Duration) -> Result<Self, String> {
         let scenario = Scenario::load(Path::new(path))?;
         let scenario = scenario.for_assessment().map_err(|why| format!("{path} cannot be assessed: {why}"))?;
@@ -62,14 +68,15 @@ impl Application {
         if !outcome.has_booted() && outcome.verdict != Verdict::OverBudget {
             return Err(Stopped::Unbooted(Box::new(outcome)));
         }
-        Ok((Effect::of(&outcome), outcome))
+        Ok((Effect::of(&outcome, self.subject()), outcome))
     }
 
     /// A cell shows the worst of its runs.
     fn cell(&self, failure: &UsualFailure, seeds: &[Seed]) -> Result<Cell, Stopped> {
-        let cell = |effect, replay| Cell { failure: failure.name.clone(), of: failure.of.clone(), effect, replay };
+        let UsualFailure { name, of } = failure.clone();
+        let cell = |effect, figures, replay| Cell { failure: name, of, effect, figures, replay };
         if let Some(why) = self.system.why_not(failure) {
-            return Ok(cell(Effect::NotRun { why }, None));
+            return Ok(cell(Effect::NotRun { why }, None, None));
         }
 
         let mut runs = Vec::new();
@@ -83,16 +90,20 @@ impl Application {
             }
         }
 
+        let struck = runs.iter().filter(|(effect, _)| !matches!(effect, Effect::NotRun { .. }));
+        let struck = Vec::from_iter(struck.map(|(_, outcome)| outcome));
+        let figures = (self.subject() == Subject::FileSystem && !struck.is_empty()).then(|| Figures::of(&struck));
+
         let (effect, outcome) = Effect::worst(runs).unzip();
         let replay = outcome.filter(|run| !run.trace_hash().is_empty()).and_then(|run| self.save(failure, &run));
-        Ok(cell(effect.unwrap_or(Effect::NotRun { why: "it has no seed".into() }), replay))
+        Ok(cell(effect.unwrap_or(Effect::NotRun { why: "it has no seed".into() }), figures, replay))
     }
 
     fn assess(&self, names: &[&str], args: &Args) -> Result<Vec<Cell>, Stopped> {
         let mut failures = Vec::new();
         for name in names {
-            let dependencies = self.system.scenario().assessed_dependencies();
-            failures.extend(dependencies.into_iter().map(|of| UsualFailure { name: (*name).into(), of }));
+            let parts = self.system.scenario().assessed_parts(name);
+            failures.extend(parts.into_iter().map(|of| UsualFailure { name: (*name).into(), of }));
         }
 
         // The first cell shows whether the deployment boots, which each other one would try again.
@@ -129,27 +140,32 @@ impl Application {
 
 /// `paths` are the scenario, and that of `--against`.
 pub fn assess(paths: &[String], args: &Args) -> Ended {
-    if let Some(flag) = args.flag_of_cache() {
-        return Err(format!("{flag} does not apply to an application; leave it out"));
-    }
-    let all = ASSESSED.map(|(name, _)| name);
-    if let Some(other) = args.only.iter().find(|name| !all.contains(&name.as_str())) {
-        return Err(format!("--only: an application has no failure `{other}`; it has {}", all.join(", ")));
-    }
-    let is_chosen = |name: &&str| args.only.is_empty() || args.only.iter().any(|own| own == name);
-    let names = Vec::from_iter(all.into_iter().filter(is_chosen));
+    let load = |(path, label): (&String, &str)| Assessed::load(path, args.out.join(label), args.timeout.0);
+    let all: Vec<Assessed> = paths.iter().zip(["a", "b"]).map(load).collect::<Result<_, _>>()?;
 
-    let load = |(path, label): (&String, &str)| Application::load(path, args.out.join(label), args.timeout.0);
-    let applications: Vec<Application> = paths.iter().zip(["a", "b"]).map(load).collect::<Result<_, _>>()?;
+    let subject = all[0].subject();
+    if all.iter().any(|other| other.subject() != subject) {
+        return Err("--against: an application cannot be compared with a file system".into());
+    }
+    if let Some(flag) = args.flag_of_cache(subject == Subject::FileSystem) {
+        return Err(format!("{flag} does not apply to {}; leave it out", subject.in_words()));
+    }
 
-    let mut assessment = Assessment::new(args.max_outage.map(|limit| limit.0));
-    for application in &applications {
-        match application.assess(&names, args) {
-            Ok(cells) => assessment.add(&application.path, cells),
+    let mut names = Vec::from_iter(subject.failures().iter().map(|(name, _)| *name));
+    if let Some(other) = args.only.iter().find(|name| !names.contains(&name.as_str())) {
+        return Err(format!("--only: {} has no failure `{other}`; it has {}", subject.in_words(), names.join(", ")));
+    }
+    names.retain(|name| args.only.is_empty() || args.only.iter().any(|own| own == name));
+
+    let limits = Limits { max_outage: args.max_outage.map(|limit| limit.0), allows_loss: args.fail_on.is_none() };
+    let mut assessment = Assessment::new(subject, limits);
+    for assessed in &all {
+        match assessed.assess(&names, args) {
+            Ok(cells) => assessment.add(&assessed.path, cells),
             Err(Stopped::BadInput(why)) => return Err(why),
             Err(Stopped::Unbooted(outcome)) => {
-                let text = outcome.text(&application.system.scenario().name, Verbosity::Brief);
-                os::err(&format!("error: {} does not work even without a failure\n{text}", application.path));
+                let text = outcome.text(&assessed.system.scenario().name, Verbosity::Brief);
+                os::err(&format!("error: {} does not work even without a failure\n{text}", assessed.path));
                 return Ok(outcome.verdict.exit_code());
             }
         }

@@ -1,4 +1,4 @@
-//! The table of an application's assessment, in each format.
+//! The assessment of an application or of a file system, in each format.
 
 use std::time::Duration;
 
@@ -7,9 +7,42 @@ use stormglass_cache_sim::outcome::Table;
 use stormglass_cache_sim::report::assess::{Section, html_sections, html_table, seconds, text_section};
 use stormglass_cache_sim::report::table::render;
 use stormglass_cache_sim::report::{Paint, assess_page, ci};
-use stormglass_programs::{ASSESSED, Outcome, Verdict};
+use stormglass_programs::{ASSESSED, OF_FILE_SYSTEM, Outcome, Verdict};
+
+use super::stall_table::{self, Figures};
 
 const TITLE: &str = "how long after each failure the tests passed again";
+
+/// What is assessed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Subject {
+    Application,
+    FileSystem,
+}
+
+impl Subject {
+    /// Its failures, each with what happens.
+    pub const fn failures(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            Self::Application => &ASSESSED,
+            Self::FileSystem => &OF_FILE_SYSTEM,
+        }
+    }
+
+    pub const fn in_words(self) -> &'static str {
+        match self {
+            Self::Application => "an application",
+            Self::FileSystem => "a file system",
+        }
+    }
+}
+
+/// What fails the command, beside a run that fails.
+#[derive(Clone, Copy)]
+pub struct Limits {
+    pub max_outage: Option<Duration>,
+    pub allows_loss: bool,
+}
 
 /// What one failure of one dependency has done.
 #[derive(Serialize)]
@@ -26,6 +59,11 @@ pub enum Effect {
         /// Whether data is gone that the scenario accepts to lose.
         has_lost_data: bool,
     },
+    /// A file system has served again. `loss` says what is gone.
+    Served {
+        outage_ms: u64,
+        loss: Option<String>,
+    },
     Failed {
         verdict: Verdict,
         message: String,
@@ -37,7 +75,9 @@ pub enum Effect {
 }
 
 impl Effect {
-    pub fn of(outcome: &Outcome) -> Self {
+    pub fn of(outcome: &Outcome, subject: Subject) -> Self {
+        let has_lost_data = outcome.verdict == Verdict::DataLoss;
+
         match outcome.outage_of_tests {
             _ if outcome.verdict == Verdict::Pass && !outcome.has_had_fault() => {
                 Self::NotRun { why: "it met no request, connection or server".into() }
@@ -47,8 +87,13 @@ impl Effect {
                 outage_ms: outage.time.as_millis() as u64,
                 is_after_failover: outage.is_of_failover,
                 has_failed_test: outage.is_noticed,
-                has_lost_data: outcome.verdict == Verdict::DataLoss,
+                has_lost_data,
             },
+            _ if subject == Subject::FileSystem && (outcome.verdict == Verdict::Pass || has_lost_data) => {
+                let [reads, writes] = outcome.traffic();
+                let outage_ms = reads.longest_stall.max(writes.longest_stall).as_millis() as u64;
+                Self::Served { outage_ms, loss: has_lost_data.then(|| outcome.message.clone()) }
+            }
             _ => Self::Failed {
                 verdict: outcome.verdict.max(Verdict::Vacuous),
                 message: outcome.message.clone(),
@@ -67,10 +112,17 @@ impl Effect {
     pub fn worst<Run>(runs: Vec<(Self, Run)>) -> Option<(Self, Run)> {
         let has_any_lost_data =
             runs.iter().any(|(effect, _)| matches!(effect, Self::Recovered { has_lost_data: true, .. }));
+        let stalls = runs.iter().filter_map(|(effect, _)| match effect {
+            Self::Served { outage_ms, .. } => Some(*outage_ms),
+            _ => None,
+        });
+        let longest_stall = stalls.max().unwrap_or_default();
         let mut worst = runs.into_iter().max_by_key(|(effect, _)| effect.severity())?;
 
-        if let Self::Recovered { has_lost_data, .. } = &mut worst.0 {
-            *has_lost_data = has_any_lost_data;
+        match &mut worst.0 {
+            Self::Recovered { has_lost_data, .. } => *has_lost_data = has_any_lost_data,
+            Self::Served { outage_ms, .. } => *outage_ms = longest_stall,
+            Self::NotRun { .. } | Self::Failed { .. } => {}
         }
         Some(worst)
     }
@@ -80,6 +132,8 @@ impl Effect {
         match self {
             Self::NotRun { .. } => (false, None, 0),
             Self::Recovered { outage_ms, .. } => (false, Some(Verdict::Pass), *outage_ms),
+            Self::Served { outage_ms, loss: None } => (false, Some(Verdict::Pass), *outage_ms),
+            Self::Served { outage_ms, .. } => (false, Some(Verdict::DataLoss), *outage_ms),
             Self::Failed { verdict, of_dependency, .. } => (!of_dependency, Some(*verdict), 0),
         }
     }
@@ -95,6 +149,9 @@ impl Effect {
                 };
                 let loss = if *has_lost_data { ", data lost" } else { "" };
                 format!("{}{remark}{loss}", seconds(*outage_ms))
+            }
+            Self::Served { outage_ms, loss } => {
+                format!("{}{}", seconds(*outage_ms), if loss.is_some() { ", data lost" } else { "" })
             }
             Self::Failed { of_dependency: true, .. } => "a dependency fails".into(),
             Self::Failed { verdict: Verdict::LivenessViolation, cured_by, .. } => match cured_by {
@@ -113,6 +170,9 @@ pub struct Cell {
     pub of: String,
     #[serde(flatten)]
     pub effect: Effect,
+    /// Of a file system.
+    #[serde(flatten)]
+    pub figures: Option<Figures>,
     pub replay: Option<String>,
 }
 
@@ -127,12 +187,14 @@ pub struct Assessment {
     /// Only the first one can fail the command.
     configurations: Vec<Configuration>,
     #[serde(skip)]
-    max_outage: Option<Duration>,
+    subject: Subject,
+    #[serde(skip)]
+    limits: Limits,
 }
 
 impl Assessment {
-    pub const fn new(max_outage: Option<Duration>) -> Self {
-        Self { configurations: Vec::new(), max_outage }
+    pub const fn new(subject: Subject, limits: Limits) -> Self {
+        Self { configurations: Vec::new(), subject, limits }
     }
 
     pub fn add(&mut self, scenario: &str, cells: Vec<Cell>) {
@@ -153,12 +215,17 @@ impl Assessment {
 
     /// Why a cell of the first configuration fails the command.
     fn problem_of(&self, cell: &Cell) -> Option<(Verdict, String)> {
+        let too_long = |what: &str, outage_ms: u64| {
+            let limit = self.limits.max_outage.filter(|limit| Duration::from_millis(outage_ms) > *limit)?;
+            Some((Verdict::LivenessViolation, format!("{what} {}; --max-outage is {limit:?}", seconds(outage_ms))))
+        };
+
         match &cell.effect {
             Effect::Failed { verdict, message, of_dependency: false, .. } => Some((*verdict, message.clone())),
-            Effect::Recovered { outage_ms, .. } => {
-                let limit = self.max_outage.filter(|limit| Duration::from_millis(*outage_ms) > *limit)?;
-                let why = format!("the tests passed again after {}; --max-outage is {limit:?}", seconds(*outage_ms));
-                Some((Verdict::LivenessViolation, why))
+            Effect::Recovered { outage_ms, .. } => too_long("the tests passed again after", *outage_ms),
+            Effect::Served { outage_ms, loss } => {
+                let refused_loss = loss.clone().filter(|_| !self.limits.allows_loss);
+                too_long("a client stalled for", *outage_ms).or(refused_loss.map(|loss| (Verdict::DataLoss, loss)))
             }
             _ => None,
         }
@@ -167,14 +234,22 @@ impl Assessment {
     /// It is vacuous unless some failure has shown the application to recover or to fail.
     pub fn verdict(&self) -> Verdict {
         let cells = self.configurations.iter().take(1).flat_map(|first| &first.cells);
-        let has_recovered = cells.clone().any(|cell| matches!(cell.effect, Effect::Recovered { .. }));
+        let has_recovered =
+            cells.clone().any(|cell| matches!(cell.effect, Effect::Recovered { .. } | Effect::Served { .. }));
 
         let worst = cells.filter_map(|cell| Some(self.problem_of(cell)?.0)).max();
         worst.unwrap_or(if has_recovered { Verdict::Pass } else { Verdict::Vacuous })
     }
 
     fn table(&self) -> Table {
-        let cells = self.cells();
+        let mut cells = self.cells();
+        if self.subject == Subject::FileSystem {
+            cells.sort_by_key(|(cell, ..)| OF_FILE_SYSTEM.iter().position(|(name, _)| *name == cell.failure));
+            let rows =
+                cells.iter().map(|(cell, part, _)| (format!("{} of {part}", cell.failure), cell.figures.as_ref()));
+            return stall_table::table(rows.collect());
+        }
+
         let mut columns = vec!["FAILURE".to_owned()];
         for (_, column, _) in &cells {
             if !columns[1..].contains(column) {
@@ -207,13 +282,18 @@ impl Assessment {
         for (cell, column, can_fail) in self.cells() {
             let name = format!("{} of {column}", cell.failure);
             let first_line = |text: &str| format!("{name}: {}", text.lines().next().unwrap_or_default());
-            let about = ASSESSED.iter().find(|(own, _)| *own == cell.failure).map_or("", |(_, about)| about);
+            let about =
+                self.subject.failures().iter().find(|(own, _)| *own == cell.failure).map_or("", |(_, about)| about);
 
             match (&cell.effect, self.problem_of(cell).filter(|_| can_fail)) {
                 (_, Some((_, why))) => failed.push((first_line(&why), cell.replay.clone())),
                 (Effect::NotRun { why }, _) => skipped.push((first_line(why), None)),
-                (Effect::Failed { message, .. }, _) => replays.push((first_line(message), cell.replay.clone())),
-                (Effect::Recovered { .. }, _) => replays.push((first_line(about), cell.replay.clone())),
+                (Effect::Failed { message, .. } | Effect::Served { loss: Some(message), .. }, _) => {
+                    replays.push((first_line(message), cell.replay.clone()))
+                }
+                (Effect::Recovered { .. } | Effect::Served { .. }, _) => {
+                    replays.push((first_line(about), cell.replay.clone()))
+                }
             }
         }
         sections.into_iter().filter(|(_, lines)| !lines.is_empty()).collect()
@@ -224,8 +304,9 @@ impl Assessment {
         let (failed, others): (Vec<Section>, _) = self.sections().into_iter().partition(|(title, _)| title == "failed");
         let listed = |sections: &[Section]| String::from_iter(sections.iter().map(|own| text_section(own, paint)));
 
+        let table = self.table();
         let text =
-            format!("{}{}\n{}\n{}", listed(&others), paint.strong(TITLE), render(&self.table(), 0), listed(&failed));
+            format!("{}{}\n{}\n{}", listed(&others), paint.strong(&table.title), render(&table, 0), listed(&failed));
         format!("{}\n", text.trim_end())
     }
 
@@ -241,7 +322,11 @@ impl Assessment {
     }
 
     pub fn page(&self) -> String {
-        assess_page::document("Recovery by failure and dependency", &self.html())
+        let title = match self.subject {
+            Subject::Application => "Recovery by failure and dependency",
+            Subject::FileSystem => "Outages and losses by failure",
+        };
+        assess_page::document(title, &self.html())
     }
 
     /// A case for each cell of the first configuration that has judged the application.
@@ -260,7 +345,7 @@ impl Assessment {
             }
         }
         if self.verdict() == Verdict::Vacuous && cases.iter().all(|case| case.failure.is_none()) {
-            let text = "no failure has shown whether the application recovers".into();
+            let text = format!("no failure has shown whether {} recovers", self.subject.in_words());
             let failure = Some(ci::Failure { kind: Verdict::Vacuous.to_string(), text, again: String::new() });
             cases.push(ci::Case { group: "assess".into(), name: "any failure".into(), failure });
         }

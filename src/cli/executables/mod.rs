@@ -2,6 +2,7 @@
 
 mod assess;
 mod assessment;
+mod stall_table;
 mod many;
 mod one;
 mod script;

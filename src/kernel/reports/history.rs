@@ -17,7 +17,7 @@ use super::logs::Logs;
 use super::record::{Problem, Stage, brief};
 use super::restores::Timed;
 use super::sets::Sets;
-use super::stalls::{self, Stall};
+use super::stalls::{self, Attempts};
 use super::transactions::Transactions;
 use super::{Loss, evidence, registers};
 
@@ -119,10 +119,10 @@ impl Operations {
     }
 
     /// Those of the clients, which have all ended by `end_of_load`.
-    pub fn stalls(&self, end_of_load: SimTime) -> Vec<Stall> {
+    pub fn attempts(&self, end_of_load: SimTime) -> Attempts {
         let all = self.history.operations();
         let load = self.phases.first_of_load.unwrap_or(all.len())..self.phases.first_final.unwrap_or(all.len());
-        stalls::find(&all[load.clone()], &self.ends[load], &self.hosts, end_of_load)
+        stalls::attempts_in(&all[load.clone()], &self.ends[load], &self.hosts, end_of_load)
     }
 
     pub const fn begin_load(&mut self) {

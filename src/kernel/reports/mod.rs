@@ -27,7 +27,7 @@ pub use self::history::Begun;
 use self::history::Operations;
 pub use self::restores::Loss;
 pub use self::sdk::Sdk;
-pub use self::stalls::Stall;
+pub use self::stalls::{Stall, Traffic};
 pub use self::transactions::Isolation;
 
 /// The variables that name those files.
@@ -80,7 +80,13 @@ impl Reports {
 
     /// The stalls of the clients, which have all ended by `end_of_load`.
     pub fn stalls(&self, end_of_load: SimTime) -> Vec<Stall> {
-        self.operations.borrow().stalls(end_of_load)
+        self.operations.borrow().attempts(end_of_load).stalls()
+    }
+
+    /// What the clients have seen of their reads, and of their writes.
+    pub fn traffic(&self, end_of_load: SimTime) -> [Traffic; 2] {
+        let attempts = self.operations.borrow().attempts(end_of_load);
+        [false, true].map(|changes_data| attempts.traffic(changes_data))
     }
 
     /// Notes that a built-in workload begins an operation on `key`.

@@ -3,7 +3,9 @@
 //! Writes and reads count apart, since a cache may answer reads while no write succeeds.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use stormglass_lab::base::SimTime;
 
 use super::calls::{Answer, Recorded, is_ok};
@@ -25,15 +27,49 @@ struct Attempt {
     has_succeeded: bool,
 }
 
+/// What all clients have seen of the reads, or of the writes.
+#[derive(Debug, Default, Clone, Copy, Serialize, Deserialize)]
+pub struct Traffic {
+    pub calls: u64,
+    pub failed_calls: u64,
+    pub longest_stall: Duration,
+    /// The hosts whose last stall has not ended.
+    pub stalled_hosts: u64,
+}
+
+/// The operations of a load, by their host and by whether they change data.
+pub struct Attempts(BTreeMap<(String, bool), Vec<Attempt>>);
+
+impl Attempts {
+    pub fn stalls(&self) -> Vec<Stall> {
+        self.0.iter().flat_map(|((host, _), attempts)| stalls_of(host, attempts)).collect()
+    }
+
+    pub fn traffic(&self, changes_data: bool) -> Traffic {
+        let mut traffic = Traffic::default();
+
+        for ((host, _), attempts) in self.0.iter().filter(|((_, own), _)| *own == changes_data) {
+            traffic.calls += attempts.len() as u64;
+            traffic.failed_calls += attempts.iter().filter(|attempt| !attempt.has_succeeded).count() as u64;
+
+            for stall in stalls_of(host, attempts) {
+                traffic.longest_stall = traffic.longest_stall.max(stall.until.since(stall.from));
+                traffic.stalled_hosts += u64::from(!stall.has_ended);
+            }
+        }
+        traffic
+    }
+}
+
 /// `ends` has the time at which each operation has ended, and `hosts` the host of each client.
-pub fn find(all: &[Recorded], ends: &[SimTime], hosts: &[String], end_of_load: SimTime) -> Vec<Stall> {
+pub fn attempts_in(all: &[Recorded], ends: &[SimTime], hosts: &[String], end_of_load: SimTime) -> Attempts {
     let mut groups: BTreeMap<(&String, bool), Vec<Attempt>> = BTreeMap::new();
     for (one, ended) in all.iter().zip(ends) {
         let has_succeeded = is_ok(one) || one.answer == Some(Answer::Mismatch);
         let group = groups.entry((&hosts[one.client as usize], one.call.action.changes_data())).or_default();
         group.push(Attempt { began: one.at, ended: end_of_load.min(*ended), has_succeeded });
     }
-    groups.into_iter().flat_map(|((host, _), attempts)| stalls_of(host, &attempts)).collect()
+    Attempts(groups.into_iter().map(|((host, changes_data), own)| ((host.clone(), changes_data), own)).collect())
 }
 
 /// The attempts are in the order in which they began.

@@ -116,6 +116,7 @@ pub fn of_object(object: &Node, text: &str) -> Option<Vec<Outline>> {
     {
         let ports =
             container.items_at("ports").iter().filter_map(|port| port.get("containerPort")?.text().ok()?.parse().ok());
+        let is_shared = |mount: &Node| mount.text_at("mountPropagation") == Ok(Some("Bidirectional"));
 
         outlines.push(Outline {
             name: format!("{name}{suffix}"),
@@ -126,6 +127,7 @@ pub fn of_object(object: &Node, text: &str) -> Option<Vec<Outline>> {
             command: [container.texts_at("command").ok()?, container.texts_at("args").ok()?].concat().join(" "),
             settings: text.into(),
             is_job: spec.text_at("replicas") == Ok(Some("0")),
+            shares_mounts: container.items_at("volumeMounts").iter().any(is_shared),
             ..Outline::default()
         });
     }

@@ -419,12 +419,11 @@ impl<'s> Play<'s> {
 
         let [began, ended] = self.load.get();
         let ended = ended.min(sim.lab().now());
-        Outages::of(
-            &sim.reporter().past_faults(),
-            &kernel.reports().stalls(ended),
-            &self.stage.roles.takeovers(),
-            [began, ended],
-        )
+        let [reads, writes] = kernel.reports().traffic(ended);
+
+        let faults = sim.reporter().past_faults();
+        let stalls = kernel.reports().stalls(ended);
+        Outages { reads, writes, ..Outages::of(&faults, &stalls, &self.stage.roles.takeovers(), [began, ended]) }
     }
 
     fn check_stalls(&self) {

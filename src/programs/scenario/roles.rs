@@ -41,7 +41,7 @@ pub(crate) struct Role {
     /// A command that exits with 0 on a host that has the role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<Words>,
-    /// The number of the workload, counted from 1, that asks the hosts which of them leads.
+    /// The number of the workload, counted from 1, that asks the hosts which of them leads. With `files`, the holder is the daemon of its first host's mount.
     #[serde(default, skip_serializing_if = "is_default")]
     pub workload: Option<usize>,
     /// The time between two runs of that command. Default: 1s.
@@ -53,6 +53,11 @@ pub(crate) struct Role {
 }
 
 impl Role {
+    /// The role that the workload with this number gives to one of these hosts.
+    pub const fn of_workload(number: usize, on: Hosts) -> Self {
+        Self { on, says: None, command: None, workload: Some(number), every: None, stays_down: false }
+    }
+
     /// Whether the simulator asks the hosts in their own protocol, through a workload or through a dependency's watcher.
     pub const fn is_asked(&self) -> bool {
         self.says.is_none() && self.command.is_none()
@@ -95,9 +100,7 @@ impl Scenario {
             let name = ["leader".into(), format!("leader-{number}")].into_iter().find(is_free);
             if let Some(name) = name.filter(|_| is_needed) {
                 let on = self.workloads[number - 1].hosts.clone();
-                let workload = Some(number);
-                self.roles
-                    .insert(name, Role { on, says: None, command: None, workload, every: None, stays_down: false });
+                self.roles.insert(name, Role::of_workload(number, on));
             }
         }
     }
@@ -111,7 +114,11 @@ impl Scenario {
                 role.says.is_none() && role.command.is_none(),
                 "with `workload`, it has no `says` and no `command`",
             )?;
-            require(self.has_leader(number), "`workload` is the number of a database's workload, counted from 1")?;
+            let is_of_files = self.workloads.get(number.wrapping_sub(1)).is_some_and(|own| own.files.is_some());
+            require(
+                is_of_files || self.has_leader(number),
+                "`workload` is the number of a workload of a database or of files, counted from 1",
+            )?;
         } else if !role.is_watched() || !self.is_replicated_dependency(&role.on) {
             require(role.says.is_some() != role.command.is_some(), "give it exactly one of `says` and `command`")?;
         }

@@ -33,6 +33,7 @@ use stormglass_programs_kube::Cluster;
 
 pub use self::errors::Logged;
 pub use self::one_shots::COMPLETED;
+pub use self::pods::NODES;
 pub use self::roles::Takeover;
 use self::services::Services;
 use crate::Scenario;

@@ -11,7 +11,7 @@ use stormglass_programs_kube::{Cluster, GROUPS, PROGRAMS, Program, Programs};
 use super::Stage;
 
 /// Three replicas that avoid each other can then leave a tainted node.
-const NODES: usize = 4;
+pub const NODES: usize = 4;
 /// The controllers have made their first pods after this time at the latest.
 const FIRST_PODS: Duration = Duration::from_secs(30);
 /// Separates a pattern from the index of a match. No name of a pod has it.

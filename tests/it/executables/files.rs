@@ -103,3 +103,39 @@ fn it_never_writes_to_a_directory_that_is_no_mount() {
     assert_has(&place.exits(11, "run s.yaml --trace trace"), &["it is on no FUSE mount"]);
     assert!(!place.read("trace").contains("stormglass-1"));
 }
+
+/// Its only server is the leader too.
+fn assessed(durable: &str) -> Place {
+    bindfs("", &(workload(durable) + "roles: {leader: {on: node, command: 'true', every: 5s}}"))
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn assess_measures_the_stalls_and_the_losses_of_a_mount() {
+    let place = assessed("fsync");
+    let printed = place.exits(0, "assess s.yaml --only fuse-crash,taint,volume-restored --format json --quiet");
+    let assessment: serde_json::Value = serde_json::from_str(printed.lines().next().unwrap()).unwrap();
+    let [taint, crash, restore] = &assessment["configurations"][0]["cells"].as_array().unwrap()[..] else {
+        panic!("{printed}")
+    };
+
+    assert_eq!(taint["effect"], "not_run");
+    assert!((1000..5000).contains(&crash["writes"]["max_ms"].as_u64().unwrap()), "{crash}");
+    assert!(crash["loss"].is_null() && restore["loss"].is_string(), "{printed}");
+    place.exits(20, "run assessment/a/volume-restored-masters.yaml");
+    place.exits(0, "run assessment/a/fuse-crash-mount-daemon.yaml");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_limit_or_a_violation_fails_the_assessment_of_a_mount() {
+    let synced = assessed("fsync");
+    synced.exits(20, "assess s.yaml --only volume-restored --fail-on data-loss");
+    assert_has(&synced.exits(11, "assess s.yaml --only fuse-crash --max-outage 500ms"), &["a client stalled for"]);
+
+    let told = assessed("close").exits(10, "assess s.yaml --only node-power-loss");
+    assert_has(&told, &["safety violation in 1", "after their close"]);
+}
+
+#[test]
+fn the_assessment_of_a_mount_needs_a_leader() {
+    assert_has(&bindfs("", &workload("fsync")).exits(2, "assess s.yaml"), &["no role `leader`"]);
+}

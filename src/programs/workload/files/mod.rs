@@ -45,6 +45,8 @@ const CALL_WITHIN: Duration = Duration::from_secs(20);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 pub struct FileWorkload {
+    /// Its place among the workloads, from 1.
+    number: usize,
     settings: Files,
     /// The name of its directory below the mount's path.
     directory: String,
@@ -74,6 +76,7 @@ impl FileWorkload {
         within: Duration,
     ) -> Self {
         Self {
+            number,
             settings,
             directory: format!("stormglass-{number}"),
             hosts,
@@ -123,8 +126,23 @@ impl FileWorkload {
         let agent = self.kernel.agent(settings.clone());
         let directory = Directory::open(agent, &self.settings.path, &self.directory, self.settings.durable).await?;
 
-        self.daemons.borrow_mut().insert(index, directory.daemon);
+        let former = self.daemons.borrow_mut().insert(index, directory.daemon);
+        if index == 0 && former != Some(directory.daemon) {
+            self.pass_roles_on(former, directory.daemon);
+        }
         Ok(directory)
+    }
+
+    /// The roles of this workload belong to the daemon that serves its first host.
+    fn pass_roles_on(&self, former: Option<HostId>, daemon: HostId) {
+        let now = self.world.world_now();
+
+        for (name, _) in self.stage.scenario.roles.iter().filter(|(_, role)| role.workload == Some(self.number)) {
+            if let Some(former) = former {
+                self.stage.roles.set(name, &self.world.host_name(former), false, now);
+            }
+            self.stage.roles.set(name, &self.world.host_name(daemon), true, now);
+        }
     }
 
     async fn write_probe(&self, index: usize, settings: &Settings, name: &str) -> io::Result<()> {
