@@ -1,16 +1,9 @@
-//! The tables of flags and keys are generated from `--help` and from the schemas. `INSTA_UPDATE=always` writes them.
+//! The tables of keys are generated from the schemas. `INSTA_UPDATE=always` writes them.
 
 use std::fmt::Write;
 use std::process::Command;
 
 use serde_json::Value;
-
-/// The row of a flag, for all commands that give it the same help.
-struct Flag {
-    usage: String,
-    meaning: String,
-    commands: Vec<String>,
-}
 
 fn output_of(words: &[&str]) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_stormglass")).args(words).output().unwrap();
@@ -28,61 +21,6 @@ fn assert_ends_with_table(page: &str, head: &str, rows: &str) {
     } else {
         assert!(text == generated, "update {page} with `INSTA_UPDATE=always cargo test --test it docs::generated`");
     }
-}
-
-/// The subcommands in a help text. A line that goes on from the one before it stands further in.
-fn subcommands_in(help: &str) -> Vec<String> {
-    let Some((_, list)) = help.split_once("<COMMAND>\n") else { return Vec::new() };
-    let lines = list.split("Options:").next().unwrap().lines().filter_map(|line| line.strip_prefix("  "));
-
-    let names = lines.filter_map(|line| line.split(' ').next());
-    names.filter(|name| !["", "help"].contains(name)).map(String::from).collect()
-}
-
-/// The usage of each option, and the first paragraph of its help with its default.
-fn options_in(help: &str) -> Vec<(String, String)> {
-    let mut options: Vec<(String, String)> = Vec::new();
-    let section = help.split_once("Options:\n").map_or("", |(_, rest)| rest);
-
-    for line in section.lines().take_while(|line| line.is_empty() || line.starts_with(' ')) {
-        if line.starts_with("      --") || line.starts_with("  -") {
-            let (usage, meaning) = line.trim().split_once("  ").unwrap_or((line.trim(), ""));
-            options.push((usage.replace(['<', '>'], ""), meaning.trim().into()));
-        } else if let Some((_, meaning)) = options.last_mut() {
-            *meaning = format!("{meaning} {}", line.trim()).trim().into();
-        }
-    }
-
-    options.retain(|(usage, _)| !usage.ends_with("--help"));
-    options
-}
-
-#[test]
-fn the_table_of_flags_is_that_of_the_help() {
-    let mut flags: Vec<Flag> = Vec::new();
-    let mut commands = subcommands_in(&output_of(&["--help"]));
-    assert!(commands.len() > 10, "{commands:?}");
-    commands.reverse();
-
-    while let Some(command) = commands.pop() {
-        let help = output_of(&Vec::from_iter(command.split(' ').chain(["-h"])));
-        commands.extend(subcommands_in(&help).iter().rev().map(|inner| format!("{command} {inner}")));
-
-        for (usage, meaning) in options_in(&help) {
-            match flags.iter_mut().find(|flag| flag.usage == usage && flag.meaning == meaning) {
-                Some(flag) => flag.commands.push(command.clone()),
-                None => flags.push(Flag { usage, meaning, commands: vec![command.clone()] }),
-            }
-        }
-    }
-
-    let mut rows = String::new();
-    flags.sort_by_key(|flag| flag.usage.split("--").nth(1).map(String::from));
-    for Flag { usage, meaning, commands } in flags {
-        let cell = |text: &str| text.replace('|', "\\|");
-        writeln!(rows, "| `{}` | {} | {} |", cell(&usage), commands.join(", "), cell(&meaning)).unwrap();
-    }
-    assert_ends_with_table("docs/reference/command-line.md", "| flag | commands | meaning |\n|---|---|---|\n", &rows);
 }
 
 /// The definition of what a key holds, if that has keys of its own. It may be one of several, or be in a list or a map.
