@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::fd::AsRawFd;
+use std::panic::{UnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -18,6 +19,16 @@ fn seeds(count: u64) -> Seeds {
 
 fn is_child() -> bool {
     std::env::var_os("STORMGLASS_ANSWER").is_some()
+}
+
+/// Asserts that a test fails with this text. A child process ends as it would without this function.
+fn ends_saying(text: &str, test: impl FnOnce() + UnwindSafe) {
+    if is_child() {
+        return test();
+    }
+
+    let said = catch_unwind(test).unwrap_err().downcast::<String>().unwrap();
+    assert!(said.contains(text), "{said}");
 }
 
 /// A real file, to which all processes of a test add lines.
@@ -123,22 +134,16 @@ fn a_boot_that_fails_fails_the_test() {
 }
 
 #[test]
-#[should_panic = "start it in `run`"]
 fn a_boot_has_no_storm() {
     let boot = |sim: &Sim| {
         deploy(sim);
         sim.storm(SEC);
     };
-    seeds(2).boot(boot).run(|sim| sim.run_for(SEC));
+    ends_saying("start it in `run`", || seeds(2).boot(boot).run(|sim| sim.run_for(SEC)));
 }
 
 #[test]
 fn a_fresh_run_hides_no_failure_of_a_copy() {
     let fails_in_copies = |_: &Sim| assert!(std::env::var_os("STORMGLASS_BOOTS").is_none());
-    let result = std::panic::catch_unwind(|| seeds(4).boot(deploy).run(fails_in_copies));
-
-    if !is_child() {
-        let said = result.unwrap_err().downcast::<String>().unwrap();
-        assert!(said.contains("as a copy of its shared boot"), "{said}");
-    }
+    ends_saying("as a copy of its shared boot", || seeds(4).boot(deploy).run(fails_in_copies));
 }

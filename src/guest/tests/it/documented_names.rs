@@ -24,6 +24,7 @@ fn the_settings_of_seeds() {
     let _: fn(Seeds, &str) -> Seeds = Seeds::known;
     let _: [fn(Seeds, &'static str) -> Seeds; 3] = [Seeds::corpus, Seeds::failures, Seeds::must_reach];
     let _: fn(Seeds) -> Seeds = Seeds::enumerate;
+    let _: fn(Seeds, fn(&Sim)) -> Seeds = Seeds::boot;
 }
 
 #[test]
