@@ -21,6 +21,20 @@ impl Hosts<'_> {
         running.retain(|process| u64::from(process.0) < generation);
         running
     }
+
+    /// Returns the turns that frozen processes had missed when another fault ended them.
+    fn forget_ended_freezes(&self, member: usize, generation: u64) -> u64 {
+        let Some(glass) = self.0.lab.world.as_glass() else { return 0 };
+        let mut turns = 0;
+
+        self.0.freezes.borrow_mut().retain(|process, count| {
+            let is_own = *count > 0 && u64::from(process.0) < generation;
+            let lost = glass.turns_lost(self.host(member), *process).filter(|_| is_own);
+            turns += lost.unwrap_or_default() as u64;
+            lost.is_none()
+        });
+        turns
+    }
 }
 
 impl Subject for Hosts<'_> {
@@ -87,7 +101,8 @@ impl Subject for Hosts<'_> {
             *left -= 1;
             if *left == 0 { self.0.lab.world.thaw(process) as u64 } else { 0 }
         };
-        self.processes(member, generation).into_iter().map(thaw).sum()
+        let late_turns: u64 = self.processes(member, generation).into_iter().map(thaw).sum();
+        late_turns + self.forget_ended_freezes(member, generation)
     }
 
     fn power_loss(&mut self, member: usize) -> u64 {

@@ -95,6 +95,19 @@ fn steps_restore_an_older_disk_and_an_empty_one() {
 }
 
 #[test]
+fn a_freeze_has_had_its_effect_if_a_kill_ends_the_process_that_it_holds() {
+    seeds(2).run(|sim| {
+        guest::server(sim, "n1", count);
+        sim.run_for(SEC);
+        guest::call(sim, next_number, ());
+
+        sim.steps("[freeze: {target: n1, for: 5s}]");
+        guest::call(sim, |()| drop(dial("n1")), ());
+        sim.steps("[wait: 1s, kill: {target: n1, restart_after: 1s}, wait: 6s]");
+    });
+}
+
+#[test]
 fn steps_damage_the_files_of_a_guest() {
     seeds(3).run(|sim| {
         guest::server(sim, "n1", count);

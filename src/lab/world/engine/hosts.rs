@@ -36,6 +36,8 @@ pub(super) struct Process {
     pub frozen: bool,
     /// Tasks that became ready while the process was frozen.
     pub stalled: Vec<u32>,
+    /// How many of those there were when it ended.
+    pub turns_lost: usize,
     pub terminating: bool,
     pub on_terminate: Vec<Waker>,
 }

@@ -19,6 +19,13 @@ use crate::world::engine::{
 };
 
 impl Glass {
+    /// The turns that a freeze had kept from a process when it ended. None unless it is of this host, and has ended.
+    pub(crate) fn turns_lost(&self, host: HostId, process: ProcessId) -> Option<usize> {
+        let hosts = self.hosts.borrow();
+        let own = hosts.process(process);
+        (own.host == host && !own.alive).then_some(own.turns_lost)
+    }
+
     /// Ends a process: its tasks are dropped with nothing in reach, then its kernel lets go of its sockets.
     pub(super) fn end_process(&self, process: ProcessId, exit: Exit) {
         let host = {
@@ -28,7 +35,7 @@ impl Glass {
                 return;
             }
             p.alive = false;
-            p.stalled.clear();
+            p.turns_lost = std::mem::take(&mut p.stalled).len();
             p.on_terminate.clear();
             let host = p.host;
             hosts.ended += 1;
@@ -197,6 +204,7 @@ impl World for Glass {
             panicked,
             frozen: false,
             stalled: Vec::new(),
+            turns_lost: 0,
             terminating: false,
             on_terminate: Vec::new(),
         });
