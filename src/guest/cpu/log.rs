@@ -1,7 +1,9 @@
-//! Prints the `tracing` events of a guest that has no subscriber of its own. All of it runs in the guest, on its statics.
+//! Prints the `tracing` events of a guest that has neither a subscriber nor a logger of `log`. All of it runs in the
+//! guest, on its statics.
 //!
-//! A global subscriber would make the guest's own `init` panic. So each thread has this one as its scoped default, and
-//! gives that up once the guest makes a subscriber.
+//! A global subscriber would make the guest's own `init` panic, and any default changes what `has_been_set` says. So the
+//! printer is only registered at first. It becomes the scoped default of each thread at the first event that nobody else
+//! would hear, and gives that up once the guest makes a subscriber.
 
 use std::cell::RefCell;
 use std::fmt::{Debug, Write};
@@ -9,13 +11,16 @@ use std::mem::ManuallyDrop;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use tracing::dispatcher::{self, DefaultGuard, WeakDispatch};
+use tracing::dispatcher::{self, DefaultGuard};
 use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
+use tracing::subscriber::Interest;
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
-static PRINTER: OnceLock<WeakDispatch> = OnceLock::new();
+/// There are two, since `tracing` tells a lone subscriber of a new call site only if it is the default.
+static PRINTERS: OnceLock<[Dispatch; 2]> = OnceLock::new();
+static HAS_UNHEARD_EVENT: AtomicBool = AtomicBool::new(false);
 static HAS_OWN_SUBSCRIBER: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
@@ -27,6 +32,17 @@ thread_local! {
 struct Printer;
 
 impl Subscriber for Printer {
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        let has_logger = log::max_level() != log::LevelFilter::Off;
+        if !self.enabled(metadata) || has_logger || HAS_OWN_SUBSCRIBER.load(Relaxed) {
+            return Interest::never();
+        }
+
+        HAS_UNHEARD_EVENT.store(true, Relaxed);
+        update_thread();
+        Interest::sometimes()
+    }
+
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         // Cargo gives the compiler relative paths only for the members of the workspace.
         let is_of_workspace = metadata.file().is_some_and(|file| !file.starts_with('/'));
@@ -34,18 +50,19 @@ impl Subscriber for Printer {
         metadata.is_event() && *metadata.level() <= finest
     }
 
-    /// `tracing` asks all subscribers for this whenever a new one is made.
+    /// `tracing` asks all subscribers for this whenever a new one is made, and has no other way to tell of that.
     fn max_level_hint(&self) -> Option<LevelFilter> {
-        if PRINTER.get().is_some() {
+        if PRINTERS.get().is_some() {
             HAS_OWN_SUBSCRIBER.store(true, Relaxed);
-            give_way();
+            update_thread();
         }
-        Some(LevelFilter::INFO)
+        Some(if HAS_OWN_SUBSCRIBER.load(Relaxed) { LevelFilter::OFF } else { LevelFilter::INFO })
     }
 
-    #[expect(clippy::disallowed_macros, reason = "it is the standard error of a guest")]
+    #[expect(clippy::disallowed_macros, reason = "it is the output of a guest")]
     fn event(&self, event: &Event<'_>) {
-        let mut line = format!("{} {}:", event.metadata().level(), event.metadata().target());
+        let level = *event.metadata().level();
+        let mut line = format!("{level} {}:", event.metadata().target());
 
         event.record(&mut |field: &Field, value: &dyn Debug| {
             let _ = match field.name() {
@@ -53,7 +70,9 @@ impl Subscriber for Printer {
                 name => write!(line, " {name}={value:?}"),
             };
         });
-        eprintln!("{line}");
+
+        // The last line of standard error names an exit.
+        if level == Level::ERROR { eprintln!("{line}") } else { println!("{line}") }
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {
@@ -71,27 +90,22 @@ impl Subscriber for Printer {
 
 /// Call it in the first thread, before `main`.
 pub(super) fn begin_process() {
-    let printer = Dispatch::new(Printer);
-    PRINTER.get_or_init(|| printer.downgrade());
-    begin_thread();
+    let printers = [Dispatch::new(Printer), Dispatch::new(Printer)];
+    PRINTERS.get_or_init(|| printers);
 }
 
-/// Call it in each later thread, before its own code.
-pub(super) fn begin_thread() {
-    let printer = PRINTER.get().filter(|_| !HAS_OWN_SUBSCRIBER.load(Relaxed)).and_then(WeakDispatch::upgrade);
-    let guard = printer.map(|printer| ManuallyDrop::new(dispatcher::set_default(&printer)));
-    DEFAULT.set(guard);
-}
+/// Makes the printer this thread's default, or ends that. Call it when a thread starts, and after its system calls.
+pub(super) fn update_thread() {
+    let is_needed = HAS_UNHEARD_EVENT.load(Relaxed) && !HAS_OWN_SUBSCRIBER.load(Relaxed);
+    let is_default = DEFAULT.with_borrow(Option::is_some);
 
-/// Leaves this thread's events to the guest's own subscriber, if it has one by now. Call it after each system call.
-pub(super) fn give_way() {
-    if !HAS_OWN_SUBSCRIBER.load(Relaxed) || DEFAULT.with_borrow(Option::is_none) {
-        return;
+    if is_needed && !is_default {
+        let guard = PRINTERS.get().map(|[printer, _]| dispatcher::set_default(printer));
+        DEFAULT.set(guard.map(ManuallyDrop::new));
     }
 
-    // This is false within an event, during which the default must not change.
-    let may_change = dispatcher::get_default(Dispatch::is::<Printer>);
-    if may_change {
+    // Within an event, the default must not change, and no subscriber seems to be the default.
+    if !is_needed && is_default && dispatcher::get_default(Dispatch::is::<Printer>) {
         drop(DEFAULT.take().map(ManuallyDrop::into_inner));
     }
 }

@@ -256,7 +256,10 @@ impl Cpu {
         }
 
         let answer = self.ask(Request::Call { number, args, trapped });
-        log::give_way();
+        // It may allocate, which a trapped call must not, under glibc's locks.
+        if !trapped {
+            log::update_thread();
+        }
         answer
     }
 }

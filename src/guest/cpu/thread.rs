@@ -93,7 +93,7 @@ impl Entry {
         unsafe extern "C" fn run(entry: *mut c_void) -> *mut c_void {
             // SAFETY: `with_log` has leaked this box, and a thread starts once.
             let Entry { function, argument } = *unsafe { Box::from_raw(entry.cast::<Entry>()) };
-            super::log::begin_thread();
+            super::log::update_thread();
             // SAFETY: the guest has given both to `pthread_create`.
             unsafe { function(argument) }
         }

@@ -261,6 +261,8 @@ pub fn prints(source: &Source) -> Vec<Finding> {
         "src/lab/sim/tell.rs",
         "src/test/program.rs",
         "src/guest/tests/",
+        // What it prints goes to the simulated kernel.
+        "src/guest/cpu/log.rs",
         "src/programs/worker.rs",
         "src/kernel/build.rs",
         "src/lab/build.rs",

@@ -35,6 +35,7 @@ fn events_are_printed_without_a_subscriber() {
 fn a_subscriber_of_the_guest_hears_its_older_threads_too() {
     seeds(0..8).run(|sim| {
         guest::background(sim, "db", || {
+            tracing::warn!("early");
             let (announce, has_subscriber) = channel();
             let older = thread::spawn(move || {
                 has_subscriber.recv().unwrap();
@@ -50,6 +51,22 @@ fn a_subscriber_of_the_guest_hears_its_older_threads_too() {
         });
         sim.run_for(SEC);
 
-        assert_eq!(guest::output(sim, "db"), "own DEBUG\nown WARN\nown ERROR\n");
+        assert_eq!(guest::output(sim, "db"), "WARN it::logs: early\nown DEBUG\nown WARN\nown ERROR\n");
+    });
+}
+
+#[test]
+fn a_guest_that_has_logged_nothing_or_has_a_logger_sees_no_subscriber() {
+    seeds(0..1).run(|sim| {
+        let has_been_set = |has_logger: bool| {
+            if has_logger {
+                log::set_max_level(log::LevelFilter::Info);
+                tracing::error!("for the logger");
+            }
+            tracing::dispatcher::has_been_set()
+        };
+
+        assert!(!guest::call(sim, has_been_set, false));
+        assert!(!guest::call(sim, has_been_set, true));
     });
 }
