@@ -202,7 +202,8 @@ impl Process {
 
             let function = code.file.as_ref().and_then(|file| symbols::function_at(file, code.address));
             let place = match &function {
-                Some((name, offset)) => format!("{} {name}+{offset:#x}", code.file_name),
+                // A mangled name of Rust has the hashes of its crates, which differ between builds.
+                Some((name, offset)) => format!("{} {:#}+{offset:#x}", code.file_name, rustc_demangle::demangle(name)),
                 None => format!("{}+{:#x}", code.file_name, code.address),
             };
 
