@@ -11,9 +11,9 @@ use crate::stage::NODES;
 
 /// Each with what happens.
 pub const OF_FILE_SYSTEM: [(&str, &str); 9] = [
-    ("leader-killed", "the leader's process is killed, and starts again"),
+    (LEADER_KILLED, "the leader's process is killed, and starts again"),
     (POD_DELETED, "the leader's pod is deleted"),
-    ("node-power-loss", "the leader's machine loses power for a minute"),
+    (POWER_LOSS, "the leader's machine loses power for a minute"),
     (DRAIN, "the leader's node is drained for a minute"),
     (TAINT, "the leader's node has a NoExecute taint for a minute"),
     (WORKER_LOSS, "the machine of its first server loses power for a minute"),
@@ -21,6 +21,8 @@ pub const OF_FILE_SYSTEM: [(&str, &str); 9] = [
     (ALL_POWER_LOST, "every machine loses power for a minute"),
     (VOLUME_RESTORED, "the masters' volumes are restored from snapshots that are 20 s old, while the others run"),
 ];
+const LEADER_KILLED: &str = "leader-killed";
+const POWER_LOSS: &str = "node-power-loss";
 const POD_DELETED: &str = "master-pod-deleted";
 const DRAIN: &str = "drain";
 const TAINT: &str = "taint";
@@ -94,6 +96,7 @@ impl Scenario {
     /// What a failure of this name can hit. Each is one row of the table.
     pub(crate) fn parts_hit_by(&self, failure: &str) -> Vec<String> {
         match failure {
+            WORKER_LOSS if self.workers().is_empty() => vec!["workers".into()],
             WORKER_LOSS => self.workers().into_iter().map(|(name, _)| name).collect(),
             FUSE_CRASH => vec![DAEMON.into()],
             ALL_POWER_LOST => vec!["machines".into()],
@@ -109,14 +112,18 @@ impl Scenario {
 
         let step = match &*failure.name {
             POD_DELETED | DRAIN | TAINT if !self.is_on_kubernetes() => return Err("it needs `manifests`".into()),
-            "leader-killed" | FUSE_CRASH => json!({"kill": {"target": failure.of, "restart_after": "1s"}}),
+            LEADER_KILLED | FUSE_CRASH => json!({"kill": {"target": failure.of, "restart_after": "1s"}}),
             POD_DELETED => json!({"delete_pod": LEADER}),
-            "node-power-loss" => power_loss(json!(LEADER)),
+            POWER_LOSS => power_loss(json!(LEADER)),
             DRAIN => json!({"drain": {"target": LEADER, "for": DOWN_FOR}}),
             TAINT => json!({"taint": {"target": LEADER, "for": DOWN_FOR}}),
             WORKER_LOSS => {
                 let group = self.workers().into_iter().find(|(name, _)| *name == failure.of);
-                power_loss(json!(group.and_then(|(_, hosts)| hosts.into_iter().next()).ok_or("it has no server")?))
+                power_loss(json!(
+                    group
+                        .and_then(|(_, hosts)| hosts.into_iter().next())
+                        .ok_or("it has only masters, clients and mounts")?
+                ))
             }
             ALL_POWER_LOST if self.is_on_kubernetes() => {
                 power_loss((1..=self.nodes.unwrap_or(NODES)).map(|number| format!("node-{number}")).collect())

@@ -123,6 +123,12 @@ impl Outcome {
         self.answer.covered().has_faults()
     }
 
+    /// What the steps of a run say, in which no fault has acted.
+    pub fn why_without_fault(&self) -> String {
+        let why = self.answer.results().iter().find_map(|result| result.missed.as_deref());
+        format!("the failure had no effect: {}", why.unwrap_or("nothing happened to its target"))
+    }
+
     /// Whether its verdict is a data loss that the scenario accepts.
     pub fn has_only_accepted_loss(&self) -> bool {
         self.verdict == Verdict::DataLoss && self.is_accepted_loss

@@ -68,7 +68,11 @@ impl Assessed {
         if !outcome.has_booted() && outcome.verdict != Verdict::OverBudget {
             return Err(Stopped::Unbooted(Box::new(outcome)));
         }
-        Ok((Effect::of(&outcome, self.subject()), outcome))
+        let effect = match self.subject() {
+            Subject::Application => Effect::on_application(&outcome),
+            Subject::FileSystem => Effect::on_file_system(&outcome),
+        };
+        Ok((effect, outcome))
     }
 
     /// A cell shows the worst of its runs.

@@ -75,9 +75,21 @@ pub enum Effect {
 }
 
 impl Effect {
-    pub fn of(outcome: &Outcome, subject: Subject) -> Self {
-        let has_lost_data = outcome.verdict == Verdict::DataLoss;
+    /// Every part of a file system is under test, and each failure that runs on it must have an effect.
+    pub fn on_file_system(outcome: &Outcome) -> Self {
+        let failed = |verdict, message| Self::Failed { verdict, message, cured_by: None, of_dependency: false };
+        let [reads, writes] = outcome.traffic();
+        let outage_ms = reads.longest_stall.max(writes.longest_stall).as_millis() as u64;
 
+        match outcome.verdict {
+            Verdict::Pass if !outcome.has_had_fault() => failed(Verdict::Vacuous, outcome.why_without_fault()),
+            Verdict::Pass => Self::Served { outage_ms, loss: None },
+            Verdict::DataLoss => Self::Served { outage_ms, loss: Some(outcome.message.clone()) },
+            verdict => failed(verdict, outcome.message.clone()),
+        }
+    }
+
+    pub fn on_application(outcome: &Outcome) -> Self {
         match outcome.outage_of_tests {
             _ if outcome.verdict == Verdict::Pass && !outcome.has_had_fault() => {
                 Self::NotRun { why: "it met no request, connection or server".into() }
@@ -87,13 +99,8 @@ impl Effect {
                 outage_ms: outage.time.as_millis() as u64,
                 is_after_failover: outage.is_of_failover,
                 has_failed_test: outage.is_noticed,
-                has_lost_data,
+                has_lost_data: outcome.verdict == Verdict::DataLoss,
             },
-            _ if subject == Subject::FileSystem && (outcome.verdict == Verdict::Pass || has_lost_data) => {
-                let [reads, writes] = outcome.traffic();
-                let outage_ms = reads.longest_stall.max(writes.longest_stall).as_millis() as u64;
-                Self::Served { outage_ms, loss: has_lost_data.then(|| outcome.message.clone()) }
-            }
             _ => Self::Failed {
                 verdict: outcome.verdict.max(Verdict::Vacuous),
                 message: outcome.message.clone(),

@@ -63,5 +63,6 @@ pub fn table(rows: Vec<(String, Option<&Figures>)>) -> Table {
         let cells = figures.map_or_else(|| ["0", "-", "-", "-", "-"].map(String::from), Figures::cells);
         [name].into_iter().chain(cells).collect()
     };
-    Table { title: STALLS.into(), columns: COLUMNS.map(String::from).into(), rows: rows.into_iter().map(row).collect() }
+    let title = format!("{STALLS}; + marks a lower bound");
+    Table { title, columns: COLUMNS.map(String::from).into(), rows: rows.into_iter().map(row).collect() }
 }

@@ -135,6 +135,13 @@ fn a_limit_or_a_violation_fails_the_assessment_of_a_mount() {
     assert_has(&told, &["safety violation in 1", "after their close"]);
 }
 
+#[cfg_attr(feature = "all-tests", test)]
+fn the_assessment_of_a_mount_is_vacuous_if_nobody_leads() {
+    let place = bindfs("", &(workload("fsync") + "roles: {leader: {on: node, says: never}}"));
+    let told = place.exits(13, "assess s.yaml --only leader-killed,fuse-crash");
+    assert_has(&told, &["no host had the role `leader`"]);
+}
+
 #[test]
 fn the_assessment_of_a_mount_needs_a_leader() {
     assert_has(&bindfs("", &workload("fsync")).exits(2, "assess s.yaml"), &["no role `leader`"]);
