@@ -5,6 +5,7 @@ use std::io;
 use stormglass_lab::__private::{Act, Damage, Detail, masked};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
+use stormglass_lab::sim::mistake;
 use stormglass_lab::trace::Kind as Event;
 
 use crate::container::Source;
@@ -108,8 +109,9 @@ pub(crate) fn on_host(sim: &Sim, act: &mut Act) -> bool {
     }
 
     let host = act.target.clone();
-    let settings = Settings::default();
-    let site = sim.host_names().contains(&host).then_some(Site { host: &host, settings: &settings });
-    carry_out(sim, site, act);
+    if !sim.host_names().contains(&host) {
+        mistake(&format!("there is no host `{host}` for `{}`", act.kind.name));
+    }
+    carry_out(sim, Some(Site { host: &host, settings: &Settings::default() }), act);
     true
 }

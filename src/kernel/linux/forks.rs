@@ -46,14 +46,6 @@ impl Process {
 }
 
 impl Kernel {
-    /// From now on another seed schedules the processes, and gives their entropy.
-    pub fn reseed(&self, seed: Seed) {
-        self.reseed_executables(seed);
-        for guest in self.guests.existing() {
-            guest.reseed(seed.fork("linked guest", guest.id.into()));
-        }
-    }
-
     /// Copies the simulation with all its processes, between two slices of time. The copy gets `None`, and has only the
     /// calling thread. The original waits for its end, and is unchanged.
     ///
@@ -87,11 +79,19 @@ impl Kernel {
 }
 
 impl Bootable for Kernel {
-    fn serve_copies(&self) -> File {
-        self.serve_copies(io::stdin().lines().map_while(Result::ok), io::stdout())
+    fn make_copies(&self, requests: &mut dyn Iterator<Item = String>, replies: &mut dyn io::Write) -> File {
+        self.serve_copies(requests, replies)
     }
 
-    fn reseed(&self, seed: Seed) {
+    fn end_boot(&self, seed: Seed) {
         self.reseed(seed);
+
+        // Otherwise no seed of most boots would search for lock races.
+        self.guests.threaded.set(0);
+        for guest in self.guests.existing() {
+            let seed = seed.fork("linked guest", guest.id.into());
+            guest.reseed(seed);
+            guest.scheduler.temper.draw_again(seed.stream("guest/temper", 0));
+        }
     }
 }

@@ -14,9 +14,9 @@ pub struct Temper {
     chance: RefCell<Stream>,
     /// From when a thread may be delayed again; never, unless the machine is busy.
     busy_from: Cell<SimTime>,
-    wakes_spuriously: bool,
+    wakes_spuriously: Cell<bool>,
     /// Whether it has drawn the search for locks, and how many searches it has left. Its first turn with a rival decides that.
-    likes_searches: bool,
+    likes_searches: Cell<bool>,
     searches: Cell<Option<u32>>,
 }
 
@@ -24,7 +24,24 @@ impl Temper {
     pub(super) fn new(mut chance: Stream) -> Self {
         let [busy, wakes_spuriously, likes_searches] = std::array::from_fn(|_| chance.ratio(1, 4));
         let busy_from = Cell::new(if busy { SimTime::ZERO } else { SimTime::NEVER });
-        Self { chance: chance.into(), busy_from, wakes_spuriously, likes_searches, searches: Cell::new(None) }
+        Self {
+            chance: chance.into(),
+            busy_from,
+            wakes_spuriously: Cell::new(wakes_spuriously),
+            likes_searches: Cell::new(likes_searches),
+            searches: Cell::new(None),
+        }
+    }
+
+    /// Takes the behaviours that a new process with this stream would have.
+    pub(super) fn draw_again(&self, chance: Stream) {
+        let new = Self::new(chance);
+
+        self.chance.swap(&new.chance);
+        self.busy_from.swap(&new.busy_from);
+        self.wakes_spuriously.swap(&new.wakes_spuriously);
+        self.likes_searches.swap(&new.likes_searches);
+        self.searches.take();
     }
 
     /// How long a preempted thread waits for a CPU of a busy machine: 131 µs to 17 ms.
@@ -39,14 +56,14 @@ impl Temper {
 
     /// Whether a wait on a futex returns without a wake-up, as futex(2) allows.
     pub fn wakes_spuriously(&self) -> bool {
-        self.wakes_spuriously && self.chance.borrow_mut().ratio(1, 16)
+        self.wakes_spuriously.get() && self.chance.borrow_mut().ratio(1, 16)
     }
 
     /// The searches of one process can cost more than all else in a run. So the n-th process with several threads gets them
     /// n times less often than the first, and a storm with many restarts spends its time on its faults.
     fn draw_searches(&self, threaded_processes: &Cell<u64>) -> u32 {
         threaded_processes.update(|count| count + 1);
-        let searches = self.likes_searches && self.chance.borrow_mut().ratio(1, threaded_processes.get());
+        let searches = self.likes_searches.get() && self.chance.borrow_mut().ratio(1, threaded_processes.get());
         if searches { SEARCHES } else { 0 }
     }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::env::{self, ANSWER, REPORT, TRACE, VARIATION};
 use super::plan::Plan;
 use super::session::{Answer, MOST_CUTS, Panic, Session};
+use super::system::input_of;
 use super::{Seeds, copies};
 use crate::base::Seed;
 use crate::driver::Small;
@@ -75,7 +76,7 @@ fn tell_parent(result: &Answer) {
 fn simulate<E: Ending>(request: &Request, seeds: &Seeds, test: impl Fn(&Sim) -> E) -> (Answer, Option<Panic>) {
     let known = &seeds.known;
     let (report, trace) = (env::text(REPORT), env::text(TRACE).map(|path| env::create(&path)));
-    let mut input = copies::input_of(request.seed, &env::text(VARIATION).unwrap_or_default());
+    let mut input = input_of(request.seed, &env::text(VARIATION).unwrap_or_default());
 
     let first_seed = if seeds.boot.is_some() { Seed(boot_of(request.seed)) } else { input.seed };
     let surveys = input.small.is_some();

@@ -15,7 +15,7 @@ use super::env::{self, ANSWER, PLAN, REPORT, SEED, TRACE, VARIATION};
 use super::plan::Plan;
 use super::replay;
 use super::session::Answer;
-use crate::base::{ByteSize, SimTime};
+use crate::base::{ByteSize, Seed, SimTime};
 use crate::driver::{
     Difference, Ending, FailureFiles, File, Fingerprint, Finished, Input, Run, Start, SystemUnderTest,
 };
@@ -23,6 +23,7 @@ use crate::harness::search::child::{self, Ended, Killed, MEMORY_LIMIT, Surroundi
 use crate::harness::search::{failures, files};
 use crate::sim::failure::FailureKind;
 use crate::sim::step::Planned;
+use crate::sim::tell::mistake;
 use crate::summary::{RunRecord, Verdict};
 
 /// Lines of the log that a failure is shown with.
@@ -163,6 +164,15 @@ pub(super) fn variation_of(input: &Input) -> String {
     branches.or_else(|| input.variation_text()).unwrap_or_default()
 }
 
+/// The inverse of [`variation_of`].
+pub(super) fn input_of(seed: u64, variation: &str) -> Input {
+    let input = Input::new(0, Seed(seed));
+    if variation.is_empty() {
+        return input;
+    }
+    input.varied_by(variation).unwrap_or_else(|error| mistake(&format!("{}: {error}", VARIATION)))
+}
+
 /// A path that no other run of this process uses.
 fn scratch_plan() -> PathBuf {
     static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -183,7 +193,7 @@ fn unless_it_passes(fresh: Run<Outcome>, copy: &Run<Outcome>) -> Run<Outcome> {
         (_, Ending::Void(why)) => why.clone(),
         (failure, _) => format!("fails with {:?}", failure.as_ref().map_or("", |(_, message)| message)),
     };
-    void(format!("passes from its start, but as a copy of its shared boot it {end_of_copy}"))
+    void(format!("passes from its start, but with a shared boot it {end_of_copy}"))
 }
 
 impl Test<'_> {

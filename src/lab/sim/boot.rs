@@ -1,5 +1,6 @@
 //! The end of a boot that several seeds share.
 
+use std::io::Write;
 use std::rc::Rc;
 
 use super::Sim;
@@ -16,12 +17,12 @@ pub const fn boot_of(seed: u64) -> u64 {
 
 /// What a shared boot needs of the kernel that runs guests and executables.
 pub trait Bootable {
-    /// Makes a copy of this process for each request on its standard input. It returns only in the copies, each with its input.
+    /// Makes a copy of this process for each request. It returns only in the copies, each with its input.
     #[expect(clippy::disallowed_types, reason = "the input is a real pipe")]
-    fn serve_copies(&self) -> std::fs::File;
+    fn make_copies(&self, requests: &mut dyn Iterator<Item = String>, replies: &mut dyn Write) -> std::fs::File;
 
     /// From now on this seed schedules the threads, and gives their entropy.
-    fn reseed(&self, seed: Seed);
+    fn end_boot(&self, seed: Seed);
 }
 
 impl Sim {
@@ -47,7 +48,7 @@ impl Sim {
             glass.reseed(seed.fork("after boot", 0));
         }
         if let Some(kernel) = self.kernel() {
-            kernel.reseed(seed);
+            kernel.end_boot(seed);
         }
     }
 }

@@ -200,6 +200,9 @@ impl Sim {
         match act.kind.needs {
             Needs::Hosts => {}
             Needs::Servers if !matches!(act.detail, Detail::UpgradeImage { .. }) => {}
+            Needs::Files if matches!(act.detail, Detail::FlipBit(_) | Detail::Truncate(_)) => {
+                mistake(&format!("`{name}` needs a guest or an executable"))
+            }
             Needs::Files | Needs::Servers => mistake(&format!("`{name}` needs a scenario of executables")),
             Needs::ControlPlane => mistake(&format!("`{name}` needs a scenario with `control_plane`")),
             Needs::Cluster => {

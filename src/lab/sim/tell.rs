@@ -18,6 +18,11 @@ pub fn answer(what: &str) {
     println!("{what}");
 }
 
+/// The same, for many answers.
+pub(crate) fn answers() -> impl std::io::Write {
+    std::io::stdout()
+}
+
 /// How a mistake of the test itself begins, which no planted bug explains.
 pub const MISTAKE: &str = "mistake in the test: ";
 

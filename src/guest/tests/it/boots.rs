@@ -145,5 +145,53 @@ fn a_boot_has_no_storm() {
 #[test]
 fn a_fresh_run_hides_no_failure_of_a_copy() {
     let fails_in_copies = |_: &Sim| assert!(std::env::var_os("STORMGLASS_BOOTS").is_none());
-    ends_saying("as a copy of its shared boot", || seeds(4).boot(deploy).run(fails_in_copies));
+    ends_saying("but with a shared boot", || seeds(4).boot(deploy).run(fails_in_copies));
+}
+
+#[test]
+fn a_fresh_run_hides_no_failure_of_a_shared_boot() {
+    let fails_if_shared = |sim: &Sim| {
+        deploy(sim);
+        assert!(std::env::var_os("STORMGLASS_BOOTS").is_none());
+    };
+    ends_saying("but with a shared boot", || seeds(4).boot(fails_if_shared).run(|_| {}));
+}
+
+/// Two threads add to a counter, and release its lock between the read and the write.
+fn loses_an_update_after_the_boot() {
+    std::thread::sleep(2 * SEC);
+    let total = std::sync::Mutex::new(0);
+
+    for _round in 0..12 {
+        on_threads(2, |_| {
+            for _ in 0..2 {
+                let before = *total.lock().unwrap();
+                *total.lock().unwrap() = before + 1;
+            }
+        });
+    }
+    guest::remember("total", &total.into_inner().unwrap());
+    std::thread::park();
+}
+
+/// Only a quarter of the boots would find the race if their seeds kept what the boot has drawn.
+#[cfg_attr(feature = "all-tests", test)]
+fn the_seeds_of_each_boot_draw_the_rare_behaviours_of_their_scheduler() {
+    let boot = |sim: &Sim| {
+        guest::remember("boot", &sim.chance("boot").bits());
+        guest::server(sim, "db", loses_an_update_after_the_boot);
+        sim.run_for(SEC);
+    };
+
+    forget("races");
+    seeds(3 * 16).boot(boot).run(|sim| {
+        sim.run_for(2 * SEC);
+        if guest::recall::<u32>("total").unwrap() < 48 {
+            note("races", &guest::recall::<u64>("boot").unwrap().to_string());
+        }
+    });
+
+    if !is_child() {
+        assert_eq!(BTreeSet::from_iter(notes("races")).len(), 3);
+    }
 }

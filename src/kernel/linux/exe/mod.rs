@@ -24,7 +24,6 @@ use std::collections::BTreeMap;
 use std::io;
 use std::rc::{Rc, Weak};
 
-use super::fs::Mirror;
 use std::task::Waker;
 
 use stormglass_lab::base::{HostId, Seed, Stream};
@@ -38,6 +37,7 @@ pub use self::suspension::Suspension;
 use self::thread::{AtStop, Thread};
 use self::timers::Timers;
 use super::descriptor::Description;
+use super::fs::Mirror;
 use super::memory::Memory;
 use super::process::{Body, Process};
 use super::{Errno, Kernel};
@@ -201,7 +201,7 @@ impl Kernel {
     }
 
     /// From now on another seed schedules the executables, and gives their entropy.
-    pub(super) fn reseed_executables(&self, seed: Seed) {
+    pub fn reseed(&self, seed: Seed) {
         self.executables.chance.replace(seed.stream("executables", 0));
         for process in self.executables.living() {
             process.reseed(self.executables.next_seed());
