@@ -28,7 +28,7 @@ impl State {
                 return;
             }
             p.alive = false;
-            p.stalled.clear();
+            p.turns_lost = std::mem::take(&mut p.stalled).len();
             p.on_terminate.clear();
             p.host
         };
@@ -169,6 +169,7 @@ impl World for Madsim {
             panicked,
             frozen: false,
             stalled: Vec::new(),
+            turns_lost: 0,
             terminating: false,
             on_terminate: Vec::new(),
         });

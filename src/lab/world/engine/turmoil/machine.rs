@@ -28,7 +28,7 @@ impl Core {
                 return;
             }
             p.alive = false;
-            p.stalled.clear();
+            p.turns_lost = std::mem::take(&mut p.stalled).len();
             p.on_terminate.clear();
             p.host
         };
@@ -229,6 +229,7 @@ impl World for Turmoil {
             panicked,
             frozen: false,
             stalled: Vec::new(),
+            turns_lost: 0,
             terminating: false,
             on_terminate: Vec::new(),
         });
