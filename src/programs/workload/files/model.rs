@@ -229,9 +229,9 @@ impl File {
         kept.and_then(|kept| changes.get(kept + 1)).or(changes.last())
     }
 
-    /// The length that its last change gives it.
-    pub fn len(&self) -> usize {
-        self.changes
+    /// The length that its first `changes` changes give it.
+    pub fn len_after(&self, changes: usize) -> usize {
+        self.changes[..changes]
             .last()
             .and_then(|change| change.content.as_ref())
             .into_iter()
@@ -292,6 +292,7 @@ mod tests {
                 let seen = look(&file, state);
                 assert!((0..=index + 1).all(|sure| file.judge(&seen, sure).is_none()), "{operations:?}, state {index}");
                 assert_eq!(file.judge(&seen, states.len()).is_none(), index + 1 == states.len(), "{operations:?}");
+                assert_eq!(file.len_after(index + 1), state.values().map(Vec::len).sum::<usize>(), "{operations:?}");
             }
         }
     }

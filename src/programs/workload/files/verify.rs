@@ -58,10 +58,16 @@ impl FileWorkload {
     }
 
     pub(super) fn describe(&self, file: &File, (damage, name): (Damage, usize), seen: &[Seen], read: usize) -> Wrong {
+        let sure = file.sure_changes(&self.reporter.restores());
+
+        // The report names the change that must hold. A loss that a restore explains has none.
+        let is_violation = seen.len() == file.names.len() && file.judge(seen, sure).is_some();
+        let shown = if is_violation { sure } else { file.sure_changes(&[]) };
+
         let found = match &seen[name] {
             Seen::Absent => "no such file".into(),
-            Seen::Bytes(bytes) if damage == Damage::Resurrected => format!("{} bytes", bytes.len()),
-            Seen::Bytes(bytes) => format!("{} bytes for {}", bytes.len(), file.len()),
+            Seen::Bytes(bytes) if damage == Damage::Resurrected || shown == 0 => format!("{} bytes", bytes.len()),
+            Seen::Bytes(bytes) => format!("{} bytes for {}", bytes.len(), file.len_after(shown)),
             Seen::Error(error) => error.clone(),
         };
         let mut text = format!(
@@ -71,14 +77,10 @@ impl FileWorkload {
             self.world.world_now()
         );
 
-        let sure = file.sure_changes(&self.reporter.restores());
         if damage == Damage::Torn && file.name_with_foreign_bytes(seen, sure) == Some(name) {
             text += ", and nobody wrote some of them to that file";
         }
 
-        // The report names the change that must hold. A loss that a restore explains has none.
-        let is_violation = seen.len() == file.names.len() && file.judge(seen, sure).is_some();
-        let shown = if is_violation { sure } else { file.sure_changes(&[]) };
         let last = file.first_lost(&seen[name], shown);
         if let Some((change, at)) = last.and_then(|change| Some((change, change.acknowledged?))) {
             text += &format!("; its `{}` was acknowledged at {at:.3}", change.operation.name());
