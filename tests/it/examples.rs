@@ -25,3 +25,16 @@ fn the_scenarios_of_juicefs_lack_only_their_images() {
         assert!(missing.len() == 2 && missing[0].contains("`juicedata/mount:"), "{name}: {said}");
     }
 }
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn the_three_failures_of_curvine_lack_only_their_image() {
+    for name in ["leader-crash", "taint", "volume-restore"] {
+        let path = format!("examples/curvine/{name}.yaml");
+        let output = crate::cli::program().env("STORMGLASS_DOCKER", "").args(["run", &path]).output().unwrap();
+
+        let said = crate::cli::text(&output.stderr);
+        let missing = Vec::from_iter(said.lines().filter(|line| line.contains("is not on this machine")));
+        assert!(missing.len() == 1 && missing[0].contains("`curvine"), "{name}: {said}");
+    }
+}

@@ -1,0 +1,18 @@
+# The failures of Curvine 007c31989, for `--known`. README.md describes them.
+
+# A worker's empty `version` file.
+- exit-status-1-error-ioerror-inner-parse-error-at-line-column
+# A snapshot that is registered before it is synced.
+- exit-status-1-error-raft-error-local-snapshot-is-incomplete-under-it-cannot-be-reused
+# A restore that is cut short.
+- exit-status-1-error-common-error-found-inconsistent-or-invalid-master-data-directories-meta-and
+- exit-status-1-error-common-error-corruption-sst-file-size-mismatch-between-expected-and-file
+# A snapshot that is deleted while it is installed.
+- exit-status-1-error-raft-node-stop-no-such-file-or-directory-os-error
+
+# By design: a master aborts if it cannot commit a change. The offset at the end of these signatures depends on your build.
+- killed-by-signal-6-error-raft-node-stop-no-such-file-or-directory-os-error-at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
+- killed-by-signal-6-error-error-error-still-have-requests-not-completed-when-connection-from-is-at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
+
+# By design: `fsync` returns before the journal has the change. This signature hides other causes of an empty file too.
+- files-are-empty-after-their-fsync
