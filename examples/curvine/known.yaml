@@ -10,9 +10,9 @@
 # A snapshot that is deleted while it is installed.
 - exit-status-1-error-raft-node-stop-no-such-file-or-directory-os-error
 
-# By design: a master aborts if it cannot commit a change. The offset at the end of these signatures depends on your build.
-- killed-by-signal-6-error-raft-node-stop-no-such-file-or-directory-os-error-at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
-- killed-by-signal-6-error-error-error-still-have-requests-not-completed-when-connection-from-is-at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
+# By design: a master aborts if it cannot commit a change. The offset depends on your build.
+- at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
 
-# By design: `fsync` returns before the journal has the change. This signature hides other causes of an empty file too.
+# By design: the leader answers before its journal has the change. These signatures hide other causes of such losses too.
 - files-are-empty-after-their-fsync
+- files-are-resurrected-after-their-fsync

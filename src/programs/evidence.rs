@@ -120,6 +120,17 @@ fn note_lost_disk(answer: &mut Answer) {
     answer.covered_mut().claim("a server lost its disk", has_lost_disk, lack);
 }
 
+/// A run whose service stays down by a known bug has read nothing back.
+pub fn note_lost_service(sim: &Sim) {
+    let is_lost = sim.has_lost_service();
+    if is_lost {
+        sim.reporter().count("runs that a known bug has left without a service", 1);
+    }
+
+    let lack = Lack::required("a known bug kept most servers of a service down; take that bug off the list, or fix it");
+    sim.reporter().note_covered(|covered| covered.require("no known bug kept a service down", !is_lost, lack));
+}
+
 /// Completes what a run without a failure has covered.
 pub fn complete(answer: &mut Answer, scenario: &Scenario, has_history: bool) {
     // A deployment without programs has a warning of its own.

@@ -11,6 +11,7 @@ use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_kernel::{Executable, run_as_client};
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd};
 use stormglass_lab::Sim;
+use stormglass_lab::base::SimTime;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::{Client, mistake};
 
@@ -248,8 +249,12 @@ impl Runner<'_> {
     /// Runs the tasks, and returns whether each has ended.
     pub fn finish(&self, mut tasks: Vec<Task>) -> bool {
         let sim = self.sim;
+        if sim.has_lost_service() {
+            return false;
+        }
         self.start(&mut tasks);
 
+        let fault_free_since = sim.lab().now();
         let first = sim.now();
         let mut began = first;
         let mut have_all_ended = true;
@@ -264,6 +269,7 @@ impl Runner<'_> {
             }
 
             for task in tasks.extract_if(.., |task| sim.now() - began >= task.within) {
+                self.look_for_lost_service(fault_free_since);
                 sim.report(Failure::on(task.host(), FailureKind::Stuck, Evidence::Finding(self.why_stuck(&task))));
                 have_all_ended = false;
             }
@@ -272,6 +278,21 @@ impl Runner<'_> {
                 return have_all_ended;
             }
             self.advance(SLICE, &mut tasks);
+        }
+    }
+
+    /// No task can end if known bugs keep most servers of a service down. With fewer of them down, it must.
+    fn look_for_lost_service(&self, since: SimTime) {
+        let scenario = &self.stage.scenario;
+        let of_deployment = scenario.deployment.services.keys().map(|service| self.stage.hosts_of_service(service));
+        let mut services = scenario.servers.iter().map(|server| server.hosts.to_vec()).chain(of_deployment);
+
+        let is_lost = |hosts: Vec<String>| {
+            let down = hosts.iter().filter(|host| self.sim.keeps_crashing_by_known_bug(host, since)).count();
+            2 * down > hosts.len()
+        };
+        if services.any(is_lost) {
+            self.sim.note_lost_service();
         }
     }
 

@@ -1,6 +1,5 @@
 //! A failure as data. Its message and its signatures are derived from it, and nothing reads them back.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
@@ -171,16 +170,6 @@ pub(crate) fn take_void() -> Option<FailureKind> {
     lock(&VOID).take()
 }
 
-/// The bugs that a run goes on after.
-#[derive(Default)]
-pub(crate) struct KnownBugs {
-    pub signatures: BTreeSet<String>,
-    /// How often each came.
-    pub seen: BTreeMap<String, u64>,
-    /// Whether the run has its failure already, and only looks for the cause. It then goes on after any bug.
-    pub is_diagnosing: bool,
-}
-
 impl Sim {
     /// Ends the test. The payload of the panic is the message alone, since tests may catch it.
     #[doc(hidden)]
@@ -197,40 +186,6 @@ impl Sim {
         if !is_diagnosing && !self.is_known(&failure) {
             self.end_with(failure);
         }
-    }
-
-    /// How often a known bug has come so far.
-    #[doc(hidden)]
-    pub fn count_known_bugs(&self) -> u64 {
-        self.known.borrow().seen.values().sum()
-    }
-
-    /// If the failure is a known bug, that is counted.
-    fn is_known(&self, failure: &Failure) -> bool {
-        let known = &mut *self.known.borrow_mut();
-        if known.signatures.is_empty() {
-            return false;
-        }
-
-        let signatures = self.signatures_of(failure);
-        let listed = if known.signatures.contains(&signatures.own) {
-            signatures.own
-        } else if let Some(wider) = signatures.wider.filter(|wider| known.signatures.contains(wider)) {
-            let own = signatures.own;
-            self.reporter.warn(format!("the known bug `{wider}` can hide other bugs; list `{own}` in its place"));
-            wider
-        } else {
-            return false;
-        };
-
-        if matches!(&failure.evidence, Evidence::End(end) if end.last_line.is_none() && end.site.is_none()) {
-            self.reporter.warn(format!(
-                "the known bug `{listed}` hides each silent exit of any program; let them print why they end"
-            ));
-        }
-
-        *known.seen.entry(listed).or_default() += 1;
-        true
     }
 
     /// The failure of a test that has panicked with this message. The test may have caught the simulation's own.

@@ -21,6 +21,7 @@ pub(crate) mod failure;
 mod faults;
 pub(crate) mod gaps;
 mod here;
+mod known;
 pub(crate) mod machine;
 mod moment;
 mod own_steps;
@@ -60,7 +61,8 @@ pub use program::Gives;
 #[doc(hidden)]
 pub use tell::{fail, mistake, say};
 
-use self::failure::{Evidence, Failure, FailureKind, KnownBugs};
+use self::failure::{Evidence, Failure, FailureKind};
+use self::known::KnownBugs;
 use self::program::{ClientEnd, Errors};
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
 use crate::harness::inject::Injector;

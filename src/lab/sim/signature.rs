@@ -13,7 +13,7 @@ use stormglass_rt::__private::masked;
 
 use super::Sim;
 use super::failure::{Evidence, Failure, FailureKind};
-use super::process_end::ProcessEnd;
+use super::process_end::{ProcessEnd, Site};
 use crate::base::SimTime;
 use crate::harness::search::failures::{self, dashed};
 use crate::rt::backend::world_now;
@@ -85,6 +85,8 @@ pub(crate) struct Signatures {
     pub own: String,
     /// The name that earlier releases gave it, if that differs. Lists of known bugs may have it, and other bugs may share it.
     pub wider: Option<String>,
+    /// The end of `own` that names the place of a crash. The words before it can vary, if several threads log.
+    pub place: Option<String>,
 }
 
 /// What the signatures of one failure are made of.
@@ -127,7 +129,14 @@ impl Sim {
                 }
                 Evidence::NoEnd { is_deadlock, .. } => (joined(stuck(self, host, *is_deadlock), ""), None),
             };
-            Signatures { wider: wider.filter(|wider| *wider != own), own }
+
+            let place = match &failure.evidence {
+                Evidence::End(end) if failure.kind == FailureKind::Crash => {
+                    end.crashed_child.as_deref().unwrap_or(end).site.as_ref().map(place_of)
+                }
+                _ => None,
+            };
+            Signatures { wider: wider.filter(|wider| *wider != own), own, place }
         })
     }
 }
@@ -143,6 +152,15 @@ fn without_date(line: &str) -> String {
 fn with_subject(subject: &str, signature: &str) -> String {
     let subject = dashed(&masked(subject));
     dashed(&format!("{} {signature}", &subject[subject.len().saturating_sub(LONGEST_PLACE)..]))
+}
+
+fn place_of(site: &Site) -> String {
+    let place = dashed(short_location(&masked(&site.place)));
+    without_empty_words(&format!("at-{}", &place[place.len().saturating_sub(LONGEST_PLACE)..]))
+}
+
+fn without_empty_words(signature: &str) -> String {
+    Vec::from_iter(signature.split('-').filter(|word| !word.is_empty())).join("-")
 }
 
 /// A name and its place as one signature.
@@ -191,11 +209,7 @@ impl Naming<'_> {
         let status = if end.is_thread { "thread".into() } else { end.status.to_string() };
         let name = format!("{status} {}", self.words_of_line(&masked(text)));
 
-        let place = dashed(short_location(&masked(&site.place)));
-        let place = &place[place.len().saturating_sub(LONGEST_PLACE)..];
-
-        let signature = joined(dashed(&name), &format!("at {place}"));
-        Some(Vec::from_iter(signature.split('-').filter(|word| !word.is_empty())).join("-"))
+        Some(without_empty_words(&joined(dashed(&name), &place_of(site))))
     }
 
     /// Brackets usually hold what varies. But the logs of TiKV and TiDB have every field in brackets, also the message.

@@ -325,6 +325,7 @@ impl<'s> Play<'s> {
                 schedule.end(last_command);
             }
             lesser_failures = self.run_checks();
+            evidence::note_lost_service(&self.session.sim);
 
             self.kernel().reports().close_history();
             self.watch_recovery();

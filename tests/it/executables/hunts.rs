@@ -250,3 +250,52 @@ fn merged_hunts_must_reach_what_each_of_them_asks_for() {
 
     assert!(place.exits(13, "merge first second").contains("none of 2 runs reached"));
 }
+
+/// Three servers, which never start again after a kill, and a client that never ends.
+fn with_dead_servers(killed: &[&str]) -> Place {
+    let server = "if [ -e /started ]; then echo cannot start; exit 1; fi; : > /started; sleep 9999";
+    let steps = Vec::from_iter(killed.iter().map(|host| format!("kill: {{target: {host}, restart_after: 100ms}}")));
+
+    Place::new(&format!(
+        "name: s
+image: {{paths: [/bin/sh, /bin/sleep]}}
+servers: [{{hosts: [a, b, c], command: [sh, -c, '{server}']}}]
+clients: [{{hosts: [client], command: [sleep, '9999'], within: 10s}}]
+known: [exit-status-1-cannot-start]
+for: 1s
+steps: [wait: 100ms, {}]",
+        steps.join(", ")
+    ))
+}
+
+#[test]
+fn a_client_need_not_end_only_if_a_known_bug_keeps_most_servers_down() {
+    let told = with_dead_servers(&["a", "b"]).exits(13, "run s.yaml");
+    assert_has(&told, &["exit-status-1-cannot-start", "a known bug kept most servers of a service down"]);
+
+    assert_has(&with_dead_servers(&["a"]).exits(11, "run s.yaml"), &["`client` client does not end"]);
+}
+
+#[test]
+fn the_place_of_a_crash_lists_each_of_its_last_lines() {
+    let aborting = |line: &str, known: &str| {
+        let server =
+            format!("[ -e /aborted ] || {{ : > /aborted; sleep 0.5; echo {line}; kill -ABRT $$; }}; sleep 9999");
+        Place::new(&format!(
+            "name: s
+image: {{paths: [/bin/sh, /bin/sleep]}}
+servers: [{{hosts: [db], command: [sh, -c, '{server}']}}]
+clients: [{{hosts: [client], command: [sleep, '3']}}]
+known: [{known}]
+for: 1s"
+        ))
+    };
+
+    let outcome = aborting("ERROR no peer", "at-elsewhere").exits(15, "run s.yaml --format json");
+    let outcome: Value = serde_json::from_str(&outcome).unwrap();
+    let signature = outcome["signature"].as_str().unwrap();
+    let place = signature.strip_prefix("killed-by-signal-6-error-no-peer-").unwrap();
+
+    aborting("ERROR no leader", signature).exits(15, "run s.yaml");
+    assert_has(&aborting("ERROR no leader", place).exits(0, "run s.yaml"), &["hides each crash at that place"]);
+}
