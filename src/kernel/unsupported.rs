@@ -83,6 +83,10 @@ impl Kernel {
         match self.never {}
     }
 
+    pub fn waits(&self, _: &str) -> Vec<String> {
+        match self.never {}
+    }
+
     pub fn set_container(&self, _: HostId, _: Rc<Container>) {
         match self.never {}
     }

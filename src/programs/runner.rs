@@ -22,6 +22,10 @@ use crate::stage::{Incarnation, Place, Stage, WITHIN, kernel};
 /// Between two looks at the tasks.
 pub const SLICE: Duration = Duration::from_millis(50);
 
+/// The report of a stuck program has so many hosts, and so many waits of each.
+const HOSTS: usize = 6;
+const WAITS: usize = 3;
+
 /// The name of a count in the result.
 pub const STOPPED_EARLY: &str = "clients stopped for an early check";
 
@@ -309,22 +313,25 @@ impl Runner<'_> {
             Code::BuiltIn(_) => "a call hangs".into(),
         });
         let advice = format!("it had {:?} without a fault; see `within`", task.within);
-        let text = format!("{never_ends}\n  {advice}{}", self.last_lines(task.host()));
+        let waits = waits(&kernel(self.sim), &self.stuck_host_and_servers(task.host()));
+        let text = format!("{never_ends}\n  {advice}{}{waits}", self.last_lines(task.host()));
 
         Finding { wider_name: Some(never_ends.into()), ..Finding::new(format!("{never_ends} {subject}"), text) }
     }
 
     /// The last line of a stuck program, and those of the first servers. They tell a lost object from a server that never started.
     pub fn last_lines(&self, stuck: &str) -> String {
+        last_lines(&kernel(self.sim), &self.stuck_host_and_servers(stuck))
+    }
+
+    fn stuck_host_and_servers(&self, stuck: &str) -> Vec<String> {
         let others = self.stage.servers().into_iter().filter(|host| host != stuck);
-        last_lines(&kernel(self.sim), &Vec::from_iter([stuck.into()].into_iter().chain(others)))
+        Vec::from_iter([stuck.into()].into_iter().chain(others))
     }
 }
 
 /// The last line of each of the first of these hosts.
 pub fn last_lines(kernel: &Kernel, hosts: &[String]) -> String {
-    const HOSTS: usize = 6;
-
     let mut text = String::new();
     for host in hosts.iter().take(HOSTS) {
         if let Some(line) = kernel.output(host).trim_end().lines().next_back().map(plain) {
@@ -332,4 +339,10 @@ pub fn last_lines(kernel: &Kernel, hosts: &[String]) -> String {
         }
     }
     text
+}
+
+/// What the programs of the first of these hosts have long been waiting for.
+pub fn waits(kernel: &Kernel, hosts: &[String]) -> String {
+    let of_hosts = hosts.iter().take(HOSTS).flat_map(|host| kernel.waits(host).into_iter().take(WAITS));
+    of_hosts.map(|wait| format!("\n  {wait}")).collect()
 }

@@ -51,6 +51,7 @@ mod starter;
 mod steps;
 mod storms;
 mod usual_failures;
+mod waits;
 
 const LOG: &str = include_str!("executables/log.yaml");
 

@@ -11,7 +11,7 @@ use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, TRIAL_R
 use stormglass_lab::base::SimTime;
 
 use super::Play;
-use crate::runner::{SLICE, last_lines};
+use crate::runner::{SLICE, last_lines, waits};
 use crate::stage::Logged;
 use crate::workload::Workload;
 
@@ -31,6 +31,8 @@ struct Suspect<'s> {
     first_error: Option<Logged>,
     /// The latest one, if it came after the end of the last fault.
     lasting_error: Option<Logged>,
+    /// What it waits for before its trial restart.
+    waits: String,
 }
 
 fn indented(logged: &Logged) -> String {
@@ -47,8 +49,14 @@ impl Play<'_> {
         // A control makes the same restarts as the run with the faults.
         let tests = self.stage.tests.get();
         let has_had_fault = !sim.reporter().past_faults().is_empty() || tests.is_some_and(|tests| tests.is_control());
-        if !self.scenario.is_application() || failure.kind != FailureKind::Stuck || !has_had_fault {
+        if failure.kind != FailureKind::Stuck {
             return failure;
+        }
+        if !self.scenario.is_application() || !has_had_fault {
+            let hosts = Some(failure.services()).filter(|hosts| !hosts.is_empty());
+            let waits = waits(&self.kernel(), &hosts.unwrap_or_else(|| self.stage.servers()));
+            let text = finding.text.clone() + &waits;
+            return Failure { evidence: Evidence::Finding(Finding { text, ..finding.clone() }), ..failure };
         }
 
         // The trial restarts add lines and time of their own.
@@ -73,7 +81,8 @@ impl Play<'_> {
         let Some(culprit) = cured.or_else(|| suspects.iter().find(|suspect| suspect.lasting_error.is_some())) else {
             let errors: String = suspects.iter().filter_map(|suspect| self.first_error_of(suspect)).collect();
             let silence = if finding.text.contains(&last_lines) { "" } else { &last_lines };
-            let text = format!("{}{errors}{silence}", finding.text);
+            let waits: String = suspects.iter().map(|suspect| suspect.waits.as_str()).collect();
+            let text = format!("{}{errors}{silence}{waits}", finding.text);
             return Failure { evidence: Evidence::Finding(Finding { text, ..finding.clone() }), ..failure }.at(at);
         };
 
@@ -112,7 +121,8 @@ impl Play<'_> {
             let first_error = errors.iter().min_by_key(|logged| logged.at).cloned();
             let lasting_error = errors.into_iter().max_by_key(|logged| logged.at);
             let lasting_error = lasting_error.filter(|logged| logged.at > calm_since + STOPS_WITHIN / 2);
-            all.push(Suspect { service, first_error, lasting_error });
+            let waits = waits(&self.kernel(), &self.stage.hosts_of_service(service));
+            all.push(Suspect { service, first_error, lasting_error, waits });
         }
 
         all.sort_by_key(|suspect| (suspect.lasting_error.is_none(), suspect.first_error.is_none()));
@@ -141,7 +151,7 @@ impl Play<'_> {
 
     /// The signature has the service and its lasting error. Its first error mostly names only the fault.
     fn blame(&self, finding: &Finding, culprit: &Suspect<'_>, is_cured: bool) -> Finding {
-        let Suspect { service, first_error, lasting_error } = culprit;
+        let Suspect { service, first_error, lasting_error, waits } = culprit;
         let (symptom, details) = finding.text.split_at(finding.text.find('\n').unwrap_or(finding.text.len()));
 
         let state = if is_cured { "has stopped working until its restart" } else { "keeps failing" };
@@ -150,7 +160,7 @@ impl Play<'_> {
             None => (SILENT.into(), "and prints no error after the faults".into()),
         };
 
-        let mut text = format!("{symptom}\n  `{service}` {state}, {logs}");
+        let mut text = format!("{symptom}\n  `{service}` {state}, {logs}{waits}");
         text.extend(self.first_error_of(culprit));
         for error in lasting_error.iter().filter(|error| error.lines.len() > 1) {
             if first_error.as_ref().is_none_or(|first| first.headline != error.headline) {

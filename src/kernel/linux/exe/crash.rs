@@ -232,7 +232,7 @@ impl Process {
         Some(Code { file_name: file_name(&path).into(), file, address: address.unwrap_or(offset) })
     }
 
-    fn word_at(&self, address: u64) -> Option<u64> {
+    pub(super) fn word_at(&self, address: u64) -> Option<u64> {
         let mut word = [0; 8];
         self.memory().space.as_ref()?.peek(address as usize, &mut word).ok()?;
         Some(u64::from_ne_bytes(word))

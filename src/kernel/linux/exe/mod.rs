@@ -17,6 +17,7 @@ mod supervised;
 mod suspension;
 mod thread;
 mod timers;
+mod waits;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};

@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
-use stormglass_lab::base::TaskId;
+use stormglass_lab::base::{SimTime, TaskId};
 use stormglass_lab::rt::time::sleep;
 
 use super::core_file::Registers;
@@ -49,6 +49,8 @@ pub struct Thread {
     pub skipped_calls: Cell<u32>,
     /// How often its task has been polled. While that number stays, nothing else has run.
     pub polls: Cell<u64>,
+    /// When its system call began, while it is in one. `registers` has that call.
+    pub in_call_since: Cell<Option<SimTime>>,
 }
 
 /// What a stop signal does to the call in which a thread waits.
@@ -230,11 +232,13 @@ impl Process {
             thread.at_stop.set(AtStop::Fails);
         }
         let polls_before = thread.polls.get();
+        thread.in_call_since.set(Some(self.kernel.world.world_now()));
         let mut result = self.exe_call(thread, context, number, args).await;
         // The call may have met a page that is only closed to make its reader stop.
         if result == Err(Errno(libc::EFAULT)) && self.memory().lift_guard() {
             result = Box::pin(self.exe_call(thread, context, number, args)).await;
         }
+        thread.in_call_since.take();
         thread.at_stop.take();
         habits.note_lookup(number, args, result, polls_before);
         self.end_run_at_limit_of_machine();
@@ -279,7 +283,7 @@ impl Process {
     }
 
     /// Of a call that reads or writes a descriptor: whether that descriptor limits the wait.
-    fn has_timeout(&self, number: i64, fd: Arg) -> Option<bool> {
+    pub(super) fn has_timeout(&self, number: i64, fd: Arg) -> Option<bool> {
         use libc::*;
         let is_writing = match number {
             SYS_read | SYS_readv | SYS_accept | SYS_accept4 | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg => false,

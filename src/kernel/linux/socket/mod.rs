@@ -19,7 +19,7 @@ use std::time::Duration;
 use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_SEQPACKET, SOCK_STREAM};
 use stormglass_lab::rt::net::lookup_host;
 use stormglass_lab::rt::time::sleep;
-use stormglass_lab::world::engine::glass::net::{Ctx, Net};
+use stormglass_lab::world::engine::glass::net::{Ctx, Net, Standing};
 
 use self::address::Address;
 pub use self::address::encode_address;
@@ -104,6 +104,10 @@ trait Protocol {
     fn tcp_info(&self) -> Option<tcp::Info> {
         None
     }
+    /// None unless it is an established TCP connection.
+    fn standing(&self) -> Option<Standing> {
+        None
+    }
     fn available(&self) -> usize;
     fn shutdown(&self, reading: bool, writing: bool) -> Result<()>;
     fn address(&self, of_peer: bool) -> Result<Address>;
@@ -182,6 +186,11 @@ impl Description {
             libc::SYS_bind => *kind == SOCK_DGRAM,
             _ => false,
         }
+    }
+
+    /// None unless it is an established TCP connection.
+    pub(super) fn standing(&self) -> Option<Standing> {
+        self.socket().ok()?.protocol.standing()
     }
 
     fn socket(&self) -> Result<&Socket> {

@@ -13,7 +13,7 @@ use libc::{EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP, tcp_info};
 use stormglass_lab::__private::SocketDetails;
 use stormglass_lab::io::ReadBuf;
 use stormglass_lab::rt::backend::SocketKey;
-use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, TcpOptions};
+use stormglass_lab::world::engine::glass::net::{Ctx, Net, Owner, Readiness, Standing, TcpOptions};
 
 use super::address::{Address, wildcard};
 use super::ports::UsedPort;
@@ -465,6 +465,11 @@ impl Protocol for Tcp {
         };
         let (round_trip, retransmissions) = self.kernel.net(|net, _| Ok(SocketDetails(net).timing(key))).ok()?;
         Some(Info { phase, round_trip, retransmissions, queued: self.unsent().div_ceil(SEGMENT as usize) as u64 })
+    }
+
+    fn standing(&self) -> Option<Standing> {
+        let State::Stream(key) = self.state.get() else { return None };
+        self.kernel.world.as_glass()?.network(|net, _| net.standing_of(key))
     }
 
     fn shutdown(&self, reading: bool, writing: bool) -> Result<()> {

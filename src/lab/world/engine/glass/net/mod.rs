@@ -25,6 +25,7 @@ mod options;
 pub(crate) mod sharing;
 mod slab;
 mod socket;
+mod standing;
 mod transmit;
 mod unread;
 
@@ -43,6 +44,8 @@ use self::link::Links;
 #[doc(hidden)]
 pub use self::options::{Keepalive, Readiness, TcpOptions};
 use self::slab::{Slab, SlabKey};
+#[doc(hidden)]
+pub use self::standing::Standing;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::rt::backend::SocketKey;
 
