@@ -12,7 +12,9 @@ static ALLOCATOR: Allocator = Allocator;
 
 /// In the program and not in the library, which need not be built again when a scenario changes.
 static SCENARIOS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/scenarios");
+static MANUAL: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/docs");
 
 fn main() -> ExitCode {
+    stormglass::cli::set_manual(&MANUAL);
     stormglass::cli::main_with(&SCENARIOS)
 }

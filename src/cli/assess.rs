@@ -41,7 +41,7 @@ Examples:
 /// Most seeds of one failure: their outcomes are kept in memory.
 const SEEDS_MAX: usize = 1000;
 
-/// Measure the outages that common failures cause, in your application, your file system, or a Dataset and its runtime.
+/// Measure the outages that common failures cause in an application, a file system or a Dataset.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Args {

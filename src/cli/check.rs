@@ -3,6 +3,9 @@
 //! The second process gets another working directory and another environment, and addresses are random in each. Whatever
 //! leaks from there into a run shows as the first difference of the two traces.
 
+use serde_json::json;
+
+use super::run::Plain;
 use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{os, run, system};
@@ -14,6 +17,7 @@ const EXAMPLES: &str = "\
 Runs each seed in two child processes and compares their traces. If they differ, it prints the first differing event with its context, keeps both traces, and exits with code 14. The verdict of a run is ignored, as long as the run leaves a trace.
 
 Examples:
+  stormglass check shop --seeds 0..5
   stormglass check goosefs-leader-crash --seed 7
   stormglass check goosefs-leader-crash --seeds 0..20
   stormglass check scenarios/storms --seeds 0..100
@@ -35,6 +39,9 @@ pub struct Args {
     /// Simulation engine; see `stormglass engines`.
     #[arg(long, value_name = "ENGINE", default_value_t)]
     pub engine: EngineKind,
+    /// Output format.
+    #[arg(long, value_enum, default_value_t = Plain::Text)]
+    pub format: Plain,
     /// Print no progress.
     #[arg(long, short)]
     pub quiet: bool,
@@ -51,6 +58,29 @@ pub struct Args {
 /// Checks; gives the exit code.
 pub fn run(args: &Args) -> u8 {
     system::carry_out(&args.scenarios, &args.upstream, |system| system.check(args))
+}
+
+/// A seed that was not shown to be deterministic.
+pub struct Doubt {
+    pub seed: Seed,
+    /// Whether its two runs differ. Otherwise a run has left no trace to compare.
+    pub differs: bool,
+    pub message: String,
+}
+
+/// The line of JSON for a scenario, of which `seeds` seeds were checked.
+pub fn print_json(scenario: &str, seeds: usize, doubts: &[Doubt]) {
+    let listed = |differs: bool| {
+        let own = doubts.iter().filter(|doubt| doubt.differs == differs);
+        Vec::from_iter(own.map(|doubt| json!({"seed": doubt.seed.0, "message": doubt.message})))
+    };
+    os::json(&json!({
+        "scenario": scenario,
+        "seeds": seeds,
+        "deterministic": seeds - doubts.len(),
+        "nondeterministic": listed(true),
+        "undecided": listed(false),
+    }));
 }
 
 /// The last line of a scenario's check. A seed is undecided if a run of it has left no trace, as after a timeout.

@@ -3,6 +3,9 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use serde_json::json;
+
+use super::run::Plain;
 use super::search::Search;
 use super::{BAD_INPUT, os, run, system};
 use crate::driver::{Effort, Failure, SystemUnderTest, counted};
@@ -47,6 +50,17 @@ pub fn explain<S: SystemUnderTest>(failure: &Failure<'_, S>, outcome: &S::Outcom
     let needs = failure.explain(outcome, &effort).unwrap_or_default();
     let failed = failure.other_seeds(args.runs, &effort);
     bar.finish_and_clear();
+
+    if args.search.format == Plain::Json {
+        let needs = Vec::from_iter(needs.iter().map(|need| json!({"step": need.step, "window": need.window.trim()})));
+        os::json(&json!({
+            "signature": failure.signature,
+            "needs": needs,
+            "other_seeds": args.runs,
+            "other_seeds_failed": failed,
+        }));
+        return 0;
+    }
 
     let mut text = format!("{}\n", failure.signature);
     if needs.is_empty() {

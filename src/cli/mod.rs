@@ -17,6 +17,7 @@ mod help;
 mod hunt;
 mod list;
 mod live;
+mod manual;
 mod merge;
 mod new;
 mod os;
@@ -47,47 +48,26 @@ use crate::rt::platform;
 /// The program's allocator.
 pub use crate::rt::alloc::Allocator;
 
-const EXIT_CODES: &str = "\
-Exit codes:
-   0  pass, or a declared `unavailable` or `data_loss`; with --seeds: every seed ended as the scenario declares
-   2  bad input: the command line, a scenario or a manifest
-  10  safety violation
-  11  liveness violation: a deadline was missed, or an `expect` step failed
-  12  expected unavailability: the faults exceeded the cluster's fault tolerance; no data loss was found
-  13  vacuous: too little was tested, as with a fault without effect, a failed command, idle clients or a missing shard
-  14  nondeterministic: two runs of one seed differ
-  15  crash: a process or the harness panicked, or something exited without a cause
-  16  over budget: the run hit a timeout or a resource limit
-  17  skipped: the engine does not support one of the faults; nothing else failed
-  18  disagreement: engines do not agree on a scenario
-  19  unwritten: requested output could not be written
-  20  data loss: the faults destroyed every copy that the configuration keeps
-
+const EXAMPLES: &str = "\
 Examples:
-  stormglass list
-  stormglass assess dataset.yaml runtime.yaml
-  stormglass new my-scenario
+  stormglass new shop --from compose.yaml --tests 'pytest tests'
+  stormglass assess shop
+  stormglass hunt shop --for 10m
   stormglass run goosefs-leader-crash --seed 7
-  stormglass run jindo-writes-follow-the-master --seed 7
-  stormglass run jindo-writes-and-a-volume-restore --seed 7
-  stormglass run goosefs-leader-crash --seeds 0..100
-  stormglass check goosefs-leader-crash --seeds 0..20
-  stormglass run examples/executables/etcd.yaml --seed 7
-  stormglass run alluxio-leader-crash --upstream alluxio --seed 7
-  stormglass hunt --for 10m
-  stormglass enumerate examples/executables/etcd.yaml
-  stormglass shrink failures/stale-read
-  stormglass up --mount ./mnt";
 
-/// Deterministic simulation and fault injection for distributed systems.
-///
-/// Runs your own programs, a compose file, Kubernetes manifests or the built-in distributed cache on a simulated network,
-/// clock and disk. It injects seeded faults, and checks safety and liveness. The same scenario and seed reproduce the same run.
+`stormglass help manual` lists the manual, and `stormglass help verdicts` has the exit codes.";
+
+/// Runs your programs, compose file or manifests under seeded faults, in a deterministic simulation.
 #[derive(Parser)]
-#[command(name = "stormglass", version = crate::driver::version(), after_help = EXIT_CODES, max_term_width = 110)]
+#[command(name = "stormglass", version = crate::driver::version(), after_help = EXAMPLES, max_term_width = 110)]
+#[command(args_conflicts_with_subcommands = true, arg_required_else_help = true)]
+#[command(override_usage = "stormglass <COMMAND>")]
 struct Cli {
+    /// Print the completions for a shell.
+    #[arg(long, value_name = "SHELL", hide_possible_values = true)]
+    completions: Option<clap_complete::Shell>,
     #[command(subcommand)]
-    command: Command,
+    command: Option<Command>,
 }
 
 #[derive(Subcommand)]
@@ -125,6 +105,12 @@ pub fn main_with(scenarios: &'static include_dir::Dir<'static>) -> ExitCode {
     main()
 }
 
+/// Gives `stormglass help` the pages of the manual.
+#[doc(hidden)]
+pub fn set_manual(pages: &'static include_dir::Dir<'static>) {
+    manual::set(pages);
+}
+
 /// Runs the program with the arguments of its process.
 pub fn main() -> ExitCode {
     ExitCode::from(exit_code())
@@ -136,7 +122,12 @@ pub(crate) fn exit_code() -> u8 {
     upstream::serve_if_asked();
     let matches = help::with_groups(Cli::command()).try_get_matches();
     let code = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => carry_out(cli.command),
+        Ok(Cli { command: Some(command), .. }) => carry_out(command),
+        Ok(Cli { completions, .. }) => completions.map_or(BAD_INPUT, print_completions),
+        Err(_) if let Some(page) = manual::page_asked_for(&Cli::command()) => {
+            os::out(page);
+            0
+        }
         Err(mistake) if mistake.use_stderr() => mistake.exit(),
         // Help and the version are output like any other.
         Err(asked) => {
@@ -146,6 +137,13 @@ pub(crate) fn exit_code() -> u8 {
         }
     };
     if os::anything_lost() { UNWRITTEN } else { code }
+}
+
+fn print_completions(shell: clap_complete::Shell) -> u8 {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "stormglass", &mut script);
+    os::out_bytes(&script);
+    0
 }
 
 /// Runs a subcommand; gives its exit code.
@@ -191,10 +189,10 @@ mod tests {
     }
 
     #[test]
-    fn help_names_every_exit_code() {
+    fn the_manual_names_every_exit_code() {
         for verdict in Verdict::OF_RUNS {
-            let line = format!("\n  {:>2}  {verdict}", verdict.exit_code());
-            assert!(EXIT_CODES.contains(&line), "{line}");
+            let row = format!("\n| {} | {verdict} |", verdict.exit_code());
+            assert!(include_str!("../../docs/reference/verdicts.md").contains(&row), "{row}");
         }
     }
 

@@ -22,9 +22,10 @@ use crate::driver::Input;
 use crate::world::engine::EngineKind;
 
 const EXAMPLES: &str = "\
-The report has the trace hash, which is the same for the same scenario and seed. A run that does not end as its scenario declares prints the command that reproduces it. A single run exits with the code of its verdict, or with 0 if it ends in the `unavailable` or `data_loss` that its scenario declares; a range exits with 0 if every seed ended as declared. See `stormglass --help`.
+The report has the trace hash, which is the same for the same scenario and seed. A run that does not end as its scenario declares prints the command that reproduces it. A single run exits with the code of its verdict, or with 0 if it ends in the `unavailable` or `data_loss` that its scenario declares; a range exits with 0 if every seed ended as declared. See `stormglass help verdicts`.
 
 Examples:
+  stormglass run shop --seed 7
   stormglass run goosefs-leader-crash
   stormglass run goosefs-leader-crash --seed 7 --trace /tmp/crash-7.trace
   stormglass run goosefs-leader-crash --seed 7 --report crash-7.html
@@ -114,7 +115,7 @@ pub enum Format {
     Markdown,
 }
 
-/// How a comparison is printed.
+/// How a result without test cases is printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Plain {
     /// Human-readable text.

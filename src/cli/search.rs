@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::run::Plain;
 use super::timeout::Timeout;
 use super::{os, upstream};
 use crate::base::Seed;
@@ -22,6 +23,9 @@ pub struct Search {
     /// Wall-clock time after which one run is killed, such as 90s or 20m.
     #[arg(long, alias = "patience", value_name = "TIME", default_value = "5m")]
     pub timeout: Timeout,
+    /// Output format.
+    #[arg(long, value_enum, default_value_t = Plain::Text)]
+    pub format: Plain,
     /// Print no progress.
     #[arg(long, short)]
     pub quiet: bool,

@@ -2,6 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::json;
+
+use super::run::Plain;
 use super::search::Search;
 use super::system::{self, Ended};
 use super::{BAD_INPUT, os, run};
@@ -100,12 +103,27 @@ pub fn shrink<S: SystemUnderTest>(
         return Err(format!("{out}: the smallest scenario does not fail the same way again"));
     }
 
-    let counts = format!("{} before, {} now", counted(shrunk.before, step, &steps), shrunk.after);
-    let runs = counted(shrunk.runs + 1, "run", "runs");
-    os::out(&format!("{}: {counts}; {runs} in {} s\n", failure.signature, began.elapsed().as_secs()));
     if was_cut_short {
         os::err("it was stopped early; to go on, run `shrink` on its result\n");
     }
-    os::out(&format!("reproduce: {} run {}{flags}\n", os::program(), shell_word(&out)));
+
+    let reproduce = format!("{} run {}{flags}", os::program(), shell_word(&out));
+    if args.search.format == Plain::Json {
+        os::json(&json!({
+            "signature": failure.signature,
+            "steps_before": shrunk.before,
+            "steps_after": shrunk.after,
+            "runs": shrunk.runs + 1,
+            "stopped_early": was_cut_short,
+            "plan": out,
+            "reproduce": reproduce,
+        }));
+        return Ok(0);
+    }
+
+    let counts = format!("{} before, {} now", counted(shrunk.before, step, &steps), shrunk.after);
+    let runs = counted(shrunk.runs + 1, "run", "runs");
+    os::out(&format!("{}: {counts}; {runs} in {} s\n", failure.signature, began.elapsed().as_secs()));
+    os::out(&format!("reproduce: {reproduce}\n"));
     Ok(0)
 }

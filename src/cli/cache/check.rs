@@ -7,7 +7,8 @@ use stormglass_cache_sim::scenario::Scenario;
 use stormglass_cache_sim::search::system::Cache;
 
 use crate::base::visible;
-use crate::cli::check::{Args, counts, run_twice};
+use crate::cli::check::{Args, Doubt, counts, print_json, run_twice};
+use crate::cli::run::Plain;
 use crate::cli::{BAD_INPUT, os, run};
 use crate::driver::Run;
 
@@ -25,6 +26,12 @@ pub fn run(scenarios: Vec<Scenario>, args: &Args) -> u8 {
         let trace_hash = runs.first().map(|run| run.outcome.trace_hash).unwrap_or_default();
 
         let own: Vec<Outcome> = runs.into_iter().filter_map(failure_of).collect();
+        if args.format == Plain::Json {
+            print_json(&scenario.spec.name, count, &Vec::from_iter(own.iter().map(doubt_of)));
+            failed.extend(own);
+            continue;
+        }
+
         for outcome in &own {
             let violations: Vec<String> = outcome.violations.iter().map(ToString::to_string).collect();
             os::painted(&format!(
@@ -57,6 +64,11 @@ fn failure_of(run: Run<Outcome>) -> Option<Outcome> {
             Some(Outcome { verdict: Verdict::Vacuous, violations: vec![Violation::NothingChecked { what }], ..outcome })
         }
     }
+}
+
+fn doubt_of(outcome: &Outcome) -> Doubt {
+    let message = Vec::from_iter(outcome.violations.iter().map(ToString::to_string)).join("\n");
+    Doubt { seed: outcome.seed, differs: outcome.verdict == Verdict::Nondeterministic, message }
 }
 
 fn print_counts(scenario: &str, failed: &[Outcome], all: usize) {

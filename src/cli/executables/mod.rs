@@ -16,7 +16,7 @@ use stormglass_programs::{DockerScript, Executables, Outcome, Scenario, Verbosit
 pub use self::assess::assess;
 pub use self::many::merge;
 pub use self::script::write_script;
-use super::run::Format;
+use super::run::{Format, Plain};
 use super::search::Search;
 use super::system::{Commands, Ended};
 
@@ -148,7 +148,16 @@ impl Named {
         // A run without a trace shows nothing.
         let has_failed =
             |outcome: &&Outcome| outcome.verdict == Verdict::Nondeterministic || outcome.trace_hash().is_empty();
-        if let Some(early) = outcomes.iter().find(|outcome| !outcome.has_booted() && !has_failed(outcome)) {
+        let early = outcomes.iter().find(|outcome| !outcome.has_booted() && !has_failed(outcome));
+        let failed: Vec<&Outcome> = outcomes.iter().filter(has_failed).collect();
+        let worst = failed.iter().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Pass);
+
+        if args.format == Plain::Json {
+            let doubts = outcomes.iter().filter(|outcome| has_failed(outcome) || !outcome.has_booted());
+            check::print_json(self.name(), outcomes.len(), &Vec::from_iter(doubts.map(doubt_of)));
+            return Ok(if early.is_some() { Verdict::Vacuous } else { worst });
+        }
+        if let Some(early) = early {
             os::out(&format!(
                 "{}vacuous: it fails before the faults begin\n",
                 early.text(self.name(), Verbosity::Brief)
@@ -156,7 +165,6 @@ impl Named {
             return Ok(Verdict::Vacuous);
         }
 
-        let failed: Vec<&Outcome> = outcomes.iter().filter(has_failed).collect();
         for outcome in &failed {
             os::out(&outcome.text(self.name(), Verbosity::Brief));
         }
@@ -167,8 +175,13 @@ impl Named {
         if let ([one], []) = (&outcomes[..], &failed[..]) {
             os::out(&format!("trace {}\n", one.trace_hash()));
         }
-        Ok(failed.iter().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Pass))
+        Ok(worst)
     }
+}
+
+fn doubt_of(outcome: &Outcome) -> check::Doubt {
+    let differs = outcome.verdict == Verdict::Nondeterministic;
+    check::Doubt { seed: Seed(outcome.seed), differs, message: outcome.message.clone() }
 }
 
 /// The command that repeats a run of the scenario at `path`.

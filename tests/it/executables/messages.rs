@@ -75,3 +75,38 @@ fn a_bare_hunt_names_the_scenarios_that_it_leaves_out() {
     let told = place.exits(2, "hunt --quiet --search both --seeds 0..1");
     assert_has(&told, &["storms of the built-in cache", " hunt scenarios/db.yaml s.yaml\n"]);
 }
+
+#[cfg_attr(feature = "all-tests", test)]
+fn shrink_explain_and_check_print_json() {
+    let steps = "steps: [wait: 100ms, kill: {target: db, restart_after: 100ms}]";
+    let place = Place::of_client("sleep 1; echo out of stock; exit 1", steps);
+    let json = |command: &str| {
+        let printed = place.exits(0, &format!("{command} --format json --quiet"));
+        serde_json::from_str::<serde_json::Value>(&printed).unwrap()
+    };
+
+    let explained = json("explain s.yaml --runs 2");
+    assert_eq!(explained["signature"], "exit-status-1-out-of-stock");
+    assert_eq!(explained["other_seeds_failed"], 2);
+
+    let shrunk = json("shrink s.yaml");
+    assert_eq!([&shrunk["steps_before"], &shrunk["steps_after"]], [1, 0]);
+    place.exits(10, &format!("run {}", shrunk["plan"].as_str().unwrap()));
+
+    assert_eq!(json("check s.yaml --seeds 0..2")["deterministic"], 2);
+    assert_eq!(json("check goosefs-leader-crash")["deterministic"], 1);
+}
+
+#[test]
+fn the_program_has_its_manual_and_its_completions() {
+    let place = Place::new("");
+    for name in ["faults", "reference/faults", "docs/reference/faults.md", "../reference/faults.md#triggers"] {
+        assert_eq!(place.exits(0, &format!("help {name}")), include_str!("../../../docs/reference/faults.md"));
+    }
+    assert_has(&place.exits(0, "help manual"), &["reference/verdicts.md"]);
+    assert_has(&place.exits(0, "help assess"), &["Usage: stormglass assess"]);
+    place.exits(2, "help no-such-page");
+
+    assert_has(&place.exits(0, "--completions bash"), &["complete -F", "--seed-base"]);
+    assert!(place.exits(0, "--help").lines().count() <= 50);
+}
