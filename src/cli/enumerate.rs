@@ -14,7 +14,7 @@ use crate::harness::search::shard::Shard;
 use crate::harness::value::Span;
 
 const EXAMPLES: &str = "\
-A site is a kind of disk call, message or request, on one kind of host in one state. Each site of a fault-free run gets each fault that fits it, in a run of its own. The new sites of a recovery get a second fault. Failures are grouped by signature, a name made from what went wrong. Each signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted enumeration. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
+A site is a kind of disk call, message or request, on one kind of host in one state. Each site of a fault-free run gets each fault that fits it, in a run of its own. The new sites of a recovery get a second fault. Failures are grouped by signature, a name made from what went wrong. Each signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted enumeration. The exit code is that of the most severe failure, or 0; see `stormglass help verdicts`.
 
 Examples:
   stormglass enumerate etcd.yaml

@@ -18,7 +18,7 @@ use crate::harness::search::shard::Shard;
 use crate::harness::value::Span;
 
 const EXAMPLES: &str = "\
-A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Unless --seeds or `--search storms` is given, about half of its time goes to short runs with one or two faults, as in `enumerate`. Without scenarios it tests only the built-in cache. Failures are grouped by signature, a name made from what went wrong. Each signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass --help`.
+A storm is a scenario whose faults are generated from the seed; a hunt runs many storms. Unless --seeds or `--search storms` is given, about half of its time goes to short runs with one or two faults, as in `enumerate`. Without scenarios it tests only the built-in cache. Failures are grouped by signature, a name made from what went wrong. Each signature gets a folder with a scenario that reproduces it. Repeat the command to resume an interrupted hunt. The exit code is that of the most severe failure, or 0; see `stormglass help verdicts`.
 
 Examples:
   stormglass hunt my-scenario --for 10m

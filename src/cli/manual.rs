@@ -28,7 +28,7 @@ pub fn page_asked_for(program: &Command) -> Option<&'static str> {
 
 /// `name` is a bare name, or a path as messages and links have it.
 fn page(name: &str) -> Option<&'static str> {
-    let path = name.split('#').next()?.trim_start_matches("../").trim_start_matches("docs/");
+    let path = name.split('#').next()?.trim_start_matches(['.', '/']).trim_start_matches("docs/");
     let path = if path == "manual" { "README" } else { path };
 
     let pages = PAGES.get()?;

@@ -9,7 +9,7 @@ use super::{BAD_INPUT, cache, executables, os};
 use crate::driver::{Merged, Summary, SystemKind, Verdict, find_hunts};
 
 const EXAMPLES: &str = "\
-Each folder is a hunt's output folder, or contains the folders of its shards. Runs with the same seed and result count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass --help`.
+Each folder is a hunt's output folder, or contains the folders of its shards. Runs with the same seed and result count once, and the smallest example of each failure signature is kept. A missing or unfinished shard makes the result vacuous. Exit codes are those of `hunt`; see `stormglass help verdicts`.
 
 Examples:
   stormglass merge failures

@@ -30,7 +30,7 @@ With --at, it replays the run to that time, and opens a shell on a copy of it. I
 On a scenario of executables, a line runs on --host with the programs of its image. `:help` lists the commands that copy
 files out, write a core file, let time pass, inject a fault and go back. Without --at, it opens at the end of the run.
 
-On a scenario of the cache without --at, it starts the cluster and reads commands from standard input instead of running its steps; `help` lists them. Ctrl-C interrupts the current command. `quit`, Ctrl-D or end of input heals all faults, checks the invariants, and exits with the code of the verdict; see `stormglass --help`. The same input and seed reproduce the same run.
+On a scenario of the cache without --at, it starts the cluster and reads commands from standard input instead of running its steps; `help` lists them. Ctrl-C interrupts the current command. `quit`, Ctrl-D or end of input heals all faults, checks the invariants, and exits with the code of the verdict; see `stormglass help verdicts`. The same input and seed reproduce the same run.
 
 Examples:
   stormglass shell failures/lost-write --at 41.2s --host db-1
