@@ -9,6 +9,8 @@
 - exit-status-1-error-common-error-corruption-sst-file-size-mismatch-between-expected-and-file
 # A snapshot that is deleted while it is installed.
 - exit-status-1-error-raft-node-stop-no-such-file-or-directory-os-error
+# The first bug in both workers.
+- exit-status-1-error-ioerror-inner-parse-error-at-line-column-with-2-down-is-stuck
 
 # By design: a master aborts if it cannot commit a change. The offset depends on your build.
 - at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee

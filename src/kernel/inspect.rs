@@ -55,6 +55,13 @@ pub struct EndedProcess {
     pub signals: Vec<i32>,
 }
 
+/// A long wait of some threads, or a silent connection.
+pub struct LongWait {
+    pub sentence: String,
+    /// Whether a healthy server without work waits like this too.
+    pub may_be_idle: bool,
+}
+
 pub trait CoreFile: Write + Seek {}
 
 impl<T: Write + Seek> CoreFile for T {}

@@ -83,7 +83,7 @@ impl Kernel {
         match self.never {}
     }
 
-    pub fn waits(&self, _: &str) -> Vec<String> {
+    pub fn waits(&self, _: &str) -> Vec<crate::inspect::LongWait> {
         match self.never {}
     }
 

@@ -125,9 +125,12 @@ pub fn note_lost_service(sim: &Sim) {
     let is_lost = sim.has_lost_service();
     if is_lost {
         sim.reporter().count("runs that a known bug has left without a service", 1);
+        sim.reporter().note_covered(|covered| covered.withdraw_claims());
     }
 
-    let lack = Lack::required("a known bug kept most servers of a service down; take that bug off the list, or fix it");
+    let lack = Lack::required(
+        "a known bug kept a service down, so nothing was read back; take that bug off the list, or fix it",
+    );
     sim.reporter().note_covered(|covered| covered.require("no known bug kept a service down", !is_lost, lack));
 }
 

@@ -11,7 +11,6 @@ use stormglass_kernel::settings::{Capture, Settings};
 use stormglass_kernel::{Executable, run_as_client};
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack, ProcessEnd};
 use stormglass_lab::Sim;
-use stormglass_lab::base::SimTime;
 use stormglass_lab::harness::value::Span;
 use stormglass_lab::sim::{Client, mistake};
 
@@ -258,7 +257,6 @@ impl Runner<'_> {
         }
         self.start(&mut tasks);
 
-        let fault_free_since = sim.lab().now();
         let first = sim.now();
         let mut began = first;
         let mut have_all_ended = true;
@@ -273,7 +271,6 @@ impl Runner<'_> {
             }
 
             for task in tasks.extract_if(.., |task| sim.now() - began >= task.within) {
-                self.look_for_lost_service(fault_free_since);
                 sim.report(Failure::on(task.host(), FailureKind::Stuck, Evidence::Finding(self.why_stuck(&task))));
                 have_all_ended = false;
             }
@@ -282,21 +279,6 @@ impl Runner<'_> {
                 return have_all_ended;
             }
             self.advance(SLICE, &mut tasks);
-        }
-    }
-
-    /// No task can end if known bugs keep most servers of a service down. With fewer of them down, it must.
-    fn look_for_lost_service(&self, since: SimTime) {
-        let scenario = &self.stage.scenario;
-        let of_deployment = scenario.deployment.services.keys().map(|service| self.stage.hosts_of_service(service));
-        let mut services = scenario.servers.iter().map(|server| server.hosts.to_vec()).chain(of_deployment);
-
-        let is_lost = |hosts: Vec<String>| {
-            let down = hosts.iter().filter(|host| self.sim.keeps_crashing_by_known_bug(host, since)).count();
-            2 * down > hosts.len()
-        };
-        if services.any(is_lost) {
-            self.sim.note_lost_service();
         }
     }
 
@@ -313,7 +295,7 @@ impl Runner<'_> {
             Code::BuiltIn(_) => "a call hangs".into(),
         });
         let advice = format!("it had {:?} without a fault; see `within`", task.within);
-        let waits = waits(&kernel(self.sim), &self.stuck_host_and_servers(task.host()));
+        let waits = waits(&kernel(self.sim), &self.stuck_host_and_servers(task.host()), |host| host == task.host());
         let text = format!("{never_ends}\n  {advice}{}{waits}", self.last_lines(task.host()));
 
         Finding { wider_name: Some(never_ends.into()), ..Finding::new(format!("{never_ends} {subject}"), text) }
@@ -341,8 +323,13 @@ pub fn last_lines(kernel: &Kernel, hosts: &[String]) -> String {
     text
 }
 
-/// What the programs of the first of these hosts have long been waiting for.
-pub fn waits(kernel: &Kernel, hosts: &[String]) -> String {
-    let of_hosts = hosts.iter().take(HOSTS).flat_map(|host| kernel.waits(host).into_iter().take(WAITS));
-    of_hosts.map(|wait| format!("\n  {wait}")).collect()
+/// What the programs of the first of these hosts have long been waiting for. A host that is not stuck may be idle.
+pub fn waits(kernel: &Kernel, hosts: &[String], is_stuck: impl Fn(&str) -> bool) -> String {
+    let mut text = String::new();
+
+    for host in hosts.iter().take(HOSTS) {
+        let waits = kernel.waits(host).into_iter().filter(|wait| !wait.may_be_idle || is_stuck(host));
+        text.extend(waits.take(WAITS).map(|wait| format!("\n  {}", wait.sentence)));
+    }
+    text
 }

@@ -162,6 +162,11 @@ impl Covered {
         self.require(sentence, is_shown || was_shown, lack);
     }
 
+    /// Forgets what this run has claimed so far.
+    pub fn withdraw_claims(&mut self) {
+        self.claims.clear();
+    }
+
     /// Lets the run pass without this evidence.
     pub fn waive(&mut self, sentence: &str) {
         if let Some(lack) = self.claims.get_mut(sentence).and_then(|claim| claim.lack.as_mut()) {

@@ -183,7 +183,7 @@ impl Sim {
     #[doc(hidden)]
     pub fn report(&self, failure: Failure) {
         let is_diagnosing = self.known.borrow().is_diagnosing;
-        if !is_diagnosing && !self.is_known(&failure) {
+        if !is_diagnosing && let Some(failure) = self.unless_known(failure) {
             self.end_with(failure);
         }
     }

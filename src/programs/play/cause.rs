@@ -53,8 +53,9 @@ impl Play<'_> {
             return failure;
         }
         if !self.scenario.is_application() || !has_had_fault {
-            let hosts = Some(failure.services()).filter(|hosts| !hosts.is_empty());
-            let waits = waits(&self.kernel(), &hosts.unwrap_or_else(|| self.stage.servers()));
+            let stuck = failure.services();
+            let hosts = if stuck.is_empty() { self.stage.servers() } else { stuck.clone() };
+            let waits = waits(&self.kernel(), &hosts, |_| !stuck.is_empty());
             let text = finding.text.clone() + &waits;
             return Failure { evidence: Evidence::Finding(Finding { text, ..finding.clone() }), ..failure };
         }
@@ -65,6 +66,7 @@ impl Play<'_> {
         let own_hosts =
             Vec::from_iter(suspects.iter().flat_map(|suspect| self.stage.hosts_of_service(suspect.service)));
         let last_lines = last_lines(&self.kernel(), &own_hosts);
+        let waits = waits(&self.kernel(), &own_hosts, |_| false);
 
         // A service can bring its dependency down, as when it leaks connections.
         let has_trials = workload.map_or(is_of_dependency, |workload| workload.can_retry());
@@ -81,7 +83,6 @@ impl Play<'_> {
         let Some(culprit) = cured.or_else(|| suspects.iter().find(|suspect| suspect.lasting_error.is_some())) else {
             let errors: String = suspects.iter().filter_map(|suspect| self.first_error_of(suspect)).collect();
             let silence = if finding.text.contains(&last_lines) { "" } else { &last_lines };
-            let waits: String = suspects.iter().map(|suspect| suspect.waits.as_str()).collect();
             let text = format!("{}{errors}{silence}{waits}", finding.text);
             return Failure { evidence: Evidence::Finding(Finding { text, ..finding.clone() }), ..failure }.at(at);
         };
@@ -121,7 +122,7 @@ impl Play<'_> {
             let first_error = errors.iter().min_by_key(|logged| logged.at).cloned();
             let lasting_error = errors.into_iter().max_by_key(|logged| logged.at);
             let lasting_error = lasting_error.filter(|logged| logged.at > calm_since + STOPS_WITHIN / 2);
-            let waits = waits(&self.kernel(), &self.stage.hosts_of_service(service));
+            let waits = waits(&self.kernel(), &self.stage.hosts_of_service(service), |_| true);
             all.push(Suspect { service, first_error, lasting_error, waits });
         }
 

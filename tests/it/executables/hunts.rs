@@ -261,7 +261,7 @@ fn with_dead_servers(killed: &[&str]) -> Place {
 image: {{paths: [/bin/sh, /bin/sleep]}}
 servers: [{{hosts: [a, b, c], command: [sh, -c, '{server}']}}]
 clients: [{{hosts: [client], command: [sleep, '9999'], within: 10s}}]
-known: [exit-status-1-cannot-start]
+known: [exit-status-1-cannot-start, exit-status-1-cannot-start-with-2-down-is-stuck]
 for: 1s
 steps: [wait: 100ms, {}]",
         steps.join(", ")
@@ -269,11 +269,13 @@ steps: [wait: 100ms, {}]",
 }
 
 #[test]
-fn a_client_need_not_end_only_if_a_known_bug_keeps_most_servers_down() {
+fn a_hang_beside_crash_loops_is_listed_by_their_number() {
     let told = with_dead_servers(&["a", "b"]).exits(13, "run s.yaml");
-    assert_has(&told, &["exit-status-1-cannot-start", "a known bug kept most servers of a service down"]);
+    assert_has(&told, &["with-2-down-is-stuck", "a known bug kept a service down"]);
 
-    assert_has(&with_dead_servers(&["a"]).exits(11, "run s.yaml"), &["`client` client does not end"]);
+    // The system must do without one server, so that hang is another bug.
+    let told = with_dead_servers(&["a"]).exits(11, "run s.yaml --format json");
+    assert_has(&told, &["`a` keeps crashing by the known bug", "exit-status-1-cannot-start-with-1-down-is-stuck"]);
 }
 
 #[test]

@@ -24,19 +24,19 @@ for: 5s
 }
 
 const CONNECT: &str = "link = socket.create_connection(('db', 7000))\nlink.send(b'hello')\n";
-const POWER_LOSS: &str = "steps: [wait: 3s, power_loss: {target: db, restart_after: 1s}]";
+const POWER_LOSS: &str = "steps: [wait: 2s, clock_jump: {target: db, seconds: 1, for: 100ms}, wait: 1s, power_loss: {target: db, restart_after: 1s}]";
 
 #[test]
 fn a_read_names_its_peer_and_the_fault_that_took_the_connection() {
     let reads = format!("{CONNECT}link.recv(1)");
     let call = "`python3` on `worker` has been in `recvfrom` on its connection to `db:7000` since 1.";
 
-    let lost = "; `db` has lost that connection without a word, after `power_loss db` at 3.";
+    let lost = "; `db` has lost that connection without a word, by `power_loss db` at 3.";
     assert_has(&report_of(&reads, POWER_LOSS), &[call, lost, "; the socket has no keepalive"]);
 
     let unanswered = report_of(&reads, "");
     assert_has(&unanswered, &[call, "; its last bytes have had no answer"]);
-    assert!(!unanswered.contains("has lost"), "{unanswered}");
+    assert!(!unanswered.contains("has lost") && !unanswered.contains("on `db`"), "{unanswered}");
 }
 
 #[cfg_attr(feature = "all-tests", test)]

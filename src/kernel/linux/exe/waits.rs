@@ -9,6 +9,7 @@ use stormglass_lab::base::SimTime;
 use stormglass_lab::world::engine::glass::net::Standing;
 
 use super::thread::Thread;
+use crate::inspect::LongWait;
 use crate::linux::Kernel;
 use crate::linux::descriptor::Description;
 use crate::linux::names::call_name;
@@ -27,10 +28,12 @@ enum Rank {
     /// A thread is in a call on a connection that will bring nothing.
     DeadConnection,
     Mutex,
-    /// Such a connection is open, perhaps in an event loop.
-    OpenDeadConnection,
+    /// A thread is in a call on a connection that it has opened.
     Unanswered,
     OtherCall,
+    /// No thread is in a call on it. It belongs to an event loop, or lies in a pool.
+    OpenDeadConnection,
+    OpenUnanswered,
     /// An idle server waits like this too.
     Idle,
 }
@@ -47,8 +50,8 @@ struct Wait {
 }
 
 impl Kernel {
-    /// One sentence for each long wait of a host's executables. The likelier causes of a hang come first.
-    pub fn waits(&self, host: &str) -> Vec<String> {
+    /// The long waits of a host's executables. The likelier causes of a hang come first.
+    pub fn waits(&self, host: &str) -> Vec<LongWait> {
         let mut waits: BTreeMap<Wait, Vec<SimTime>> = BTreeMap::new();
         for process in self.executables.living().iter().filter(|process| process.host_name() == host) {
             for (wait, since) in process.waits() {
@@ -56,18 +59,23 @@ impl Kernel {
             }
         }
 
-        let mut sentences = Vec::new();
-        for (Wait { program, what, why, .. }, times) in waits {
+        let mut told = Vec::new();
+        for (Wait { rank, program, what, why }, times) in waits {
             let since = times.iter().min().copied().unwrap_or_default();
             let count = if times.len() > 1 { format!(" ({} times)", times.len()) } else { String::new() };
-            sentences.push(format!("`{program}` on `{host}` {what} since {since:.3}{count}{why}"));
+            let sentence = format!("`{program}` on `{host}` {what} since {since:.3}{count}{why}");
+            told.push(LongWait { sentence, may_be_idle: rank == Rank::Idle });
         }
-        sentences
+        told
     }
 }
 
 fn is_dead(standing: &Standing) -> bool {
     standing.is_forgotten_by_peer && !standing.is_closed_by_peer
+}
+
+const fn is_request(standing: &Standing) -> bool {
+    standing.awaits_answer && standing.dialled_port.is_some()
 }
 
 impl Process {
@@ -88,10 +96,9 @@ impl Process {
 
         // An event loop wakes up for other things, so only its connections show what it misses.
         for standing in unmentioned.iter().filter_map(|description| description.standing()) {
-            let is_unanswered =
-                standing.awaits_answer && standing.dialled_port.is_some() && !standing.is_closed_by_peer;
+            let is_unanswered = is_request(&standing) && is_long(&standing.spoke) && !standing.is_closed_by_peer;
             if is_long(&standing.heard) && (is_dead(&standing) || is_unanswered) {
-                let rank = if is_dead(&standing) { Rank::OpenDeadConnection } else { Rank::Unanswered };
+                let rank = if is_dead(&standing) { Rank::OpenDeadConnection } else { Rank::OpenUnanswered };
                 let what = format!("has got nothing on {}", self.name_of_connection(&standing));
                 waits.push((self.ranked(rank, what, self.story_of(&standing)), standing.heard));
             }
@@ -162,14 +169,18 @@ impl Process {
     /// Why a connection is silent, and why its socket does not notice that.
     fn story_of(&self, standing: &Standing) -> String {
         if !is_dead(standing) {
-            let is_request = standing.awaits_answer && standing.dialled_port.is_some();
-            return if is_request { "; its last bytes have had no answer".into() } else { String::new() };
+            return if is_request(standing) { "; its last bytes have had no answer".into() } else { String::new() };
         }
 
         let peer = self.kernel.world.host_name(standing.peer);
         let faults = self.kernel.reporter.past_faults();
-        let first = faults.iter().find(|fault| fault.until >= standing.heard && fault.hosts.contains(&peer));
-        let after = first.map(|fault| format!(", after `{}` at {:.3}", fault.text, fault.from)).unwrap_or_default();
+        let at_loss =
+            faults.iter().rfind(|fault| Some(fault.from) == standing.peer_vanished && fault.hosts.contains(&peer));
+        let after = match (at_loss, standing.peer_vanished) {
+            (Some(fault), _) => format!(", by `{}` at {:.3}", fault.text, fault.from),
+            (None, Some(at)) => format!(" at {at:.3}"),
+            (None, None) => String::new(),
+        };
 
         let keepalive = match standing.keepalive {
             Some(idle) => format!("the socket's keepalive begins after {} s", idle.as_secs()),

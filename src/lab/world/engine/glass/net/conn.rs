@@ -69,6 +69,8 @@ pub struct End {
     pub attempts: u32,
     /// When the last of them left.
     pub syn_at: SimTime,
+    /// When its power was lost, once it is gone.
+    pub vanished_at: SimTime,
     /// Its socket options, if it has any.
     pub tuning: Option<Box<Tuning>>,
 }
@@ -87,6 +89,7 @@ impl End {
             armed: false,
             attempts: 0,
             syn_at: SimTime::ZERO,
+            vanished_at: SimTime::ZERO,
             tuning: None,
         }
     }
@@ -161,8 +164,11 @@ impl Conn {
     }
 
     /// The power of end `side` is lost.
-    pub fn vanish(&mut self, side: Side) {
+    pub fn vanish(&mut self, side: Side, now: SimTime) {
         let end = &mut self.end[side];
+        if end.phase != Phase::Gone {
+            end.vanished_at = now;
+        }
         end.phase = Phase::Gone;
         end.holder = Holder::Nobody;
         (end.reader, end.writer, end.error) = (None, None, None);

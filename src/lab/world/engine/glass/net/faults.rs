@@ -68,7 +68,7 @@ impl Net {
             for key in self.conns.keys_where(|c| c.end[side].host == host && c.end[side].phase != Phase::Idle) {
                 let Some(conn) = self.conns.get_mut(key) else { continue };
                 let unheard = conn.end[side].phase == Phase::SynReceived && conn.end[1 - side].phase == Phase::SynSent;
-                conn.vanish(side);
+                conn.vanish(side, cx.now);
                 if unheard {
                     // The next kernel can take the same SYN again.
                     conn.end[side].phase = Phase::Idle;

@@ -16,7 +16,11 @@ pub struct Standing {
     pub dialled_port: Option<u16>,
     /// When the other end was last heard.
     pub heard: SimTime,
-    /// Whether this end has written since then.
+    /// When the last bytes of this end arrived there.
+    pub spoke: SimTime,
+    /// When the other end lost its power, if it has.
+    pub peer_vanished: Option<SimTime>,
+    /// Whether this end has written since it last heard the other.
     pub awaits_answer: bool,
     /// Whether the kernel of the other end no longer has the connection.
     pub is_forgotten_by_peer: bool,
@@ -40,6 +44,8 @@ impl Net {
             peer: other.host,
             dialled_port: (side == 0).then(|| other.addr.port()),
             heard: input.last_arrival,
+            spoke: output.last_arrival,
+            peer_vanished: (other.phase == Phase::Gone).then_some(other.vanished_at),
             awaits_answer: output.written > 0
                 && (output.acked < output.total() || output.last_arrival > input.last_arrival),
             is_forgotten_by_peer: matches!(other.phase, Phase::Dead | Phase::Gone),
