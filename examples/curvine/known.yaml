@@ -9,12 +9,20 @@
 - exit-status-1-error-common-error-corruption-sst-file-size-mismatch-between-expected-and-file
 # A snapshot that is deleted while it is installed.
 - exit-status-1-error-raft-node-stop-no-such-file-or-directory-os-error
-# The first bug in both workers.
+
+# Those bugs in both workers, or in two masters.
 - exit-status-1-error-ioerror-inner-parse-error-at-line-column-with-2-down-is-stuck
+- or-raft-error-local-snapshot-is-incomplete-under-it-cannot-be-reused-with-2-down-is-stuck
+- on-error-corruption-sst-file-size-mismatch-between-expected-and-file-with-2-down-is-stuck
 
-# By design: a master aborts if it cannot commit a change. The offset depends on your build.
-- at-rvine-master-master-journal-sender-task-sendertask-spawn-closure-0-0xee
+# By design: a master aborts if it cannot commit a change.
+- at-sendertask-spawn
+# Only in a debug build: the mount answers a request twice after SIGTERM.
+- exit-status-1-panic-at-fuse-response-rs-390
 
-# By design: the leader answers before its journal has the change. These signatures hide other causes of such losses too.
+# The next signatures hide other causes of such losses too.
+# A worker that never starts again has the only replica.
+- files-are-unreadable-after-their-fsync
+# By design: the leader answers before its journal has the change.
 - files-are-empty-after-their-fsync
 - files-are-resurrected-after-their-fsync

@@ -65,34 +65,41 @@ impl Sim {
             return None;
         }
 
-        let Some(outage) = self.as_outage(&failure) else { return Some(failure) };
-        if !self.is_known(&outage) {
-            return Some(outage);
+        // A system that is stuck without some servers is also stuck without more.
+        let outages = self.as_outages(&failure);
+        if outages.iter().any(|outage| self.is_known(outage)) {
+            self.known.borrow_mut().has_lost_service = true;
+            return None;
         }
-        self.known.borrow_mut().has_lost_service = true;
-        None
+        outages.into_iter().next().or(Some(failure))
     }
 
     /// Names a hang after the crash loops beside it. Only the user knows how many servers the system can do without,
     /// so the name has their number, and it needs an entry of its own in the list.
-    fn as_outage(&self, failure: &Failure) -> Option<Failure> {
+    /// The names for all smaller numbers follow.
+    fn as_outages(&self, failure: &Failure) -> Vec<Failure> {
         let Failure { kind: FailureKind::Stuck, evidence: Evidence::Finding(finding), .. } = failure else {
-            return None;
+            return Vec::new();
         };
         let known = self.known.borrow();
         let loops = known.crash_loops(failure.at.unwrap_or(self.lab.now()));
 
         let hosts_of = |bug: &&str| loops.iter().filter(|(_, own)| own == bug).count();
-        let commonest = loops.iter().map(|(_, bug)| *bug).max_by_key(|bug| (hosts_of(bug), *bug))?;
+        let Some(commonest) = loops.iter().map(|(_, bug)| *bug).max_by_key(|bug| (hosts_of(bug), *bug)) else {
+            return Vec::new();
+        };
 
         let mut text = finding.text.clone();
         for (host, bug) in &loops {
             text += &format!("\n  `{host}` keeps crashing by the known bug `{bug}`");
         }
 
-        let subject = format!("{commonest} with {} down", loops.len());
-        let outage = Finding { services: finding.services.clone(), ..Finding::new("is stuck", text).about(&subject) };
-        Some(Failure { evidence: Evidence::Finding(outage), ..failure.clone() })
+        let outage = Finding { services: finding.services.clone(), ..Finding::new("is stuck", text) };
+        let with_down = |count: usize| {
+            let finding = outage.clone().about(&format!("{commonest} with {count} down"));
+            Failure { evidence: Evidence::Finding(finding), ..failure.clone() }
+        };
+        Vec::from_iter((1..=loops.len()).rev().map(with_down))
     }
 
     /// If the failure is a known bug, that is counted.
@@ -136,9 +143,10 @@ impl Sim {
             return Some(wider);
         }
 
-        let place = signatures.place.filter(|place| listed.contains(place))?;
-        self.reporter.warn(format!("the known bug `{place}` hides each crash at that place"));
-        Some(place)
+        let place = signatures.place?;
+        let entry = listed.iter().find(|entry| entry.strip_prefix("at-").is_some_and(|part| place.contains(part)))?;
+        self.reporter.warn(format!("the known bug `{entry}` hides each crash at that place"));
+        Some(entry.clone())
     }
 }
 

@@ -85,7 +85,7 @@ pub(crate) struct Signatures {
     pub own: String,
     /// The name that earlier releases gave it, if that differs. Lists of known bugs may have it, and other bugs may share it.
     pub wider: Option<String>,
-    /// The end of `own` that names the place of a crash. The words before it can vary, if several threads log.
+    /// The place of a crash, with which `own` ends. The words before it can vary, if several threads log.
     pub place: Option<String>,
 }
 
@@ -136,7 +136,11 @@ impl Sim {
                 }
                 _ => None,
             };
-            Signatures { wider: wider.filter(|wider| *wider != own), own, place }
+            Signatures {
+                wider: wider.filter(|wider| *wider != own),
+                own,
+                place: place.as_deref().map(without_empty_words),
+            }
         })
     }
 }
@@ -155,8 +159,7 @@ fn with_subject(subject: &str, signature: &str) -> String {
 }
 
 fn place_of(site: &Site) -> String {
-    let place = dashed(short_location(&masked(&site.place)));
-    without_empty_words(&format!("at-{}", &place[place.len().saturating_sub(LONGEST_PLACE)..]))
+    dashed(short_location(&masked(&site.place)))
 }
 
 fn without_empty_words(signature: &str) -> String {
@@ -209,7 +212,9 @@ impl Naming<'_> {
         let status = if end.is_thread { "thread".into() } else { end.status.to_string() };
         let name = format!("{status} {}", self.words_of_line(&masked(text)));
 
-        Some(without_empty_words(&joined(dashed(&name), &place_of(site))))
+        let place = place_of(site);
+        let place = &place[place.len().saturating_sub(LONGEST_PLACE)..];
+        Some(without_empty_words(&joined(dashed(&name), &format!("at {place}"))))
     }
 
     /// Brackets usually hold what varies. But the logs of TiKV and TiDB have every field in brackets, also the message.

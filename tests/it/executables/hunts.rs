@@ -270,8 +270,10 @@ steps: [wait: 100ms, {}]",
 
 #[test]
 fn a_hang_beside_crash_loops_is_listed_by_their_number() {
-    let told = with_dead_servers(&["a", "b"]).exits(13, "run s.yaml");
-    assert_has(&told, &["with-2-down-is-stuck", "a known bug kept a service down"]);
+    for killed in [&["a", "b"][..], &["a", "b", "c"]] {
+        let told = with_dead_servers(killed).exits(13, "run s.yaml");
+        assert_has(&told, &["with-2-down-is-stuck", "a known bug kept a service down"]);
+    }
 
     // The system must do without one server, so that hang is another bug.
     let told = with_dead_servers(&["a"]).exits(11, "run s.yaml --format json");
