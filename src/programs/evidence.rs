@@ -146,6 +146,11 @@ pub fn complete(answer: &mut Answer, scenario: &Scenario, has_history: bool) {
 
     if !scenario.redundant_names().is_empty() {
         note_lost_disk(answer);
+    } else if scenario.storm.is_some() && !scenario.roles.is_empty() && !scenario.is_application() {
+        // A role stands for replicas, and many of their bugs need a member that comes back empty.
+        let lack =
+            Lack::optional("the loss of a replica's disk; if the system must survive it, set `must_survive_disk_loss`");
+        answer.covered_mut().require("a replica lost its disk", false, lack);
     }
 
     let covered = answer.covered_mut();

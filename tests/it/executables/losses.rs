@@ -134,6 +134,15 @@ fn a_pass_without_a_lost_disk_says_so() {
 }
 
 #[test]
+fn the_storms_of_a_system_with_a_role_say_that_they_take_no_disk() {
+    let storm = "storm: {only: [freeze]}";
+    let with_role = lone_log(storm, "roles: {leader: {on: db, command: 'true'}}").exits(0, "run s.yaml");
+    assert_has(&with_role, &["not covered: the loss of a replica's disk"]);
+
+    assert!(!lone_log(storm, "").exits(0, "run s.yaml").contains("replica's disk"));
+}
+
+#[test]
 fn a_storm_that_must_take_a_disk_needs_restores() {
     let place = lone_log("storm: {without: [restore_volumes]}", "must_survive_disk_loss: db");
     assert_has(&place.exits(2, "run s.yaml"), &["`storm.without` leaves out"]);
