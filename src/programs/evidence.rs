@@ -120,7 +120,7 @@ fn note_lost_disk(answer: &mut Answer) {
     answer.covered_mut().claim("a server lost its disk", has_lost_disk, lack);
 }
 
-/// A run whose service stays down by a known bug has read nothing back.
+/// A run whose service stays down by a known bug is no evidence.
 pub fn note_lost_service(sim: &Sim) {
     let is_lost = sim.has_lost_service();
     if is_lost {
@@ -128,9 +128,7 @@ pub fn note_lost_service(sim: &Sim) {
         sim.reporter().note_covered(|covered| covered.withdraw_claims());
     }
 
-    let lack = Lack::required(
-        "a known bug kept a service down, so nothing was read back; take that bug off the list, or fix it",
-    );
+    let lack = Lack::required("a known bug kept a service down; take that bug off the list, or fix it");
     sim.reporter().note_covered(|covered| covered.require("no known bug kept a service down", !is_lost, lack));
 }
 

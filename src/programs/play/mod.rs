@@ -325,7 +325,6 @@ impl<'s> Play<'s> {
                 schedule.end(last_command);
             }
             lesser_failures = self.run_checks();
-            evidence::note_lost_service(&self.session.sim);
 
             self.kernel().reports().close_history();
             self.watch_recovery();
@@ -342,6 +341,9 @@ impl<'s> Play<'s> {
                 self.report_late(failure, &workload);
             }
             self.check_stalls();
+
+            // Any report of a hang may have found that a service is lost, so this comes last.
+            evidence::note_lost_service(&self.session.sim);
         }))
     }
 

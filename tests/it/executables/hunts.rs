@@ -281,6 +281,30 @@ fn a_hang_beside_crash_loops_is_listed_by_their_number() {
 }
 
 #[test]
+fn a_service_that_is_lost_after_the_checks_leaves_no_evidence() {
+    let server = "if [ -e /started ]; then echo cannot start; exit 1; fi; : > /started; sleep 9999";
+    let client = r#"
+        say() { echo "$1" >> $STORMGLASS_HISTORY; }
+        say '{"type":"invoke","f":"write","key":"k","value":1}'; say '{"type":"ok"}'; sleep 5
+        say '{"type":"invoke","f":"read","key":"k"}'; sleep 5; say '{"type":"ok","value":1}'
+    "#;
+    let client = serde_json::json!({"hosts": ["client"], "command": ["sh", "-c", client]});
+
+    // The client ends by itself, and only `max_stall` finds the hang.
+    let place = Place::new(&format!(
+        "name: s
+image: {{paths: [/bin/sh, /bin/sleep]}}
+servers: [{{hosts: [db], command: [sh, -c, '{server}']}}]
+clients: [{client}]
+known: [exit-status-1-cannot-start, exit-status-1-cannot-start-with-1-down-is-stuck]
+max_stall: 4s
+for: 1s
+steps: [wait: 200ms, kill: {{target: db, restart_after: 100ms}}]"
+    ));
+    assert_has(&place.exits(13, "run s.yaml"), &["with-1-down-is-stuck", "a known bug kept a service down"]);
+}
+
+#[test]
 fn the_place_of_a_crash_lists_each_of_its_last_lines() {
     let aborting = |line: &str, known: &str| {
         let server =
