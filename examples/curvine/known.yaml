@@ -1,4 +1,4 @@
-# The failures of Curvine 007c31989, for `--known`. README.md describes them.
+# The failures of Curvine 007c31989, for `--known`. docs/results/findings.md describes the bugs.
 
 # A worker's empty `version` file.
 - exit-status-1-error-ioerror-inner-parse-error-at-line-column
