@@ -17,6 +17,7 @@ use stormglass_cache::worker::Worker;
 use stormglass_cache::worker::config::{Tuning, WorkerConfig};
 use stormglass_cache::worker::store::LevelConfig;
 use stormglass_cache::worker::store::plan::Level;
+use stormglass_cache_peers::web::{WebServer, WebTree};
 use stormglass_cache_sim::oracle::history::{Content, Operation};
 use stormglass_cache_sim::oracle::judge::ORACLES;
 use stormglass_cache_sim::oracle::observation::{FinalTree, UfsVersion};
@@ -30,7 +31,6 @@ use stormglass_lab::rt::time::{Duration, Instant};
 use stormglass_lab::world::disk::DiskConfig;
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::web::{WebServer, WebTree};
 use stormglass_planted::{Bug, plant};
 
 const RPC: u16 = 26000;

@@ -9,13 +9,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use stormglass_cache::ufs::{Expendable, Stores, UfsError, UnderStore, WebOptions};
 use stormglass_cache::wire::{MountInfo, MountOptions};
+use stormglass_cache_peers::s3::{Bucket, S3Faults, S3Server};
+use stormglass_cache_peers::web::Ratio;
 use stormglass_lab::base::{Content, HostId, Secret, Seed, lock};
 use stormglass_lab::rt::interpose;
 use stormglass_lab::world::engine::Clock;
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::s3::{Bucket, S3Faults, S3Server};
-use stormglass_lab::world::web::Ratio;
 
 use crate::stores::table::Leader;
 

@@ -18,13 +18,13 @@ use stormglass_cache::worker::Worker;
 use stormglass_cache::worker::config::{Tuning, WorkerConfig};
 use stormglass_cache::worker::store::LevelConfig;
 use stormglass_cache::worker::store::plan::Level;
+use stormglass_cache_peers::hdfs::HdfsServer;
+use stormglass_cache_peers::zookeeper::Ensemble;
 use stormglass_lab::base::{Content, HostId, ProcessId, Seed, lock};
 use stormglass_lab::rt::time::Duration;
 use stormglass_lab::world::disk::DiskConfig;
 use stormglass_lab::world::engine::glass::Glass;
-use stormglass_lab::world::hdfs::HdfsServer;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::zookeeper::Ensemble;
 
 const RPC: u16 = 19998;
 const FOLDER: &str = "/tachyon/journal";

@@ -30,14 +30,14 @@ use stormglass_cache::worker::Worker;
 use stormglass_cache::worker::config::{Tuning, WorkerConfig};
 use stormglass_cache::worker::store::LevelConfig;
 use stormglass_cache::worker::store::plan::Level;
+use stormglass_cache_peers::s3::{Bucket, S3Faults, S3Server};
+use stormglass_cache_peers::web::Ratio;
 use stormglass_lab::base::{Content, HostId, ProcessId, Secret, Seed, lock};
 use stormglass_lab::rt::fs;
 use stormglass_lab::rt::time::Duration;
 use stormglass_lab::world::disk::{DiskConfig, DiskId, FileSystem};
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::s3::{Bucket, S3Faults, S3Server};
-use stormglass_lab::world::web::Ratio;
 use stormglass_planted::{Bug, plant};
 
 const ID: &str = "AN-ACCESS-KEY-ID";

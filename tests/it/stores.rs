@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use stormglass_cache::ufs::{Stores, UnderStore, WebOptions};
+use stormglass_cache_peers::s3::S3Server;
+use stormglass_cache_peers::web::{WebServer, WebTree};
 use stormglass_lab::base::{Secret, Seed, lock};
 use stormglass_lab::rt::backend::BoxFuture;
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::s3::S3Server;
-use stormglass_lab::world::web::{WebServer, WebTree};
 
 use self::table::{Failed, mount};
 

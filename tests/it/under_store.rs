@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use stormglass_cache::ufs::retry::RetryPolicy;
 use stormglass_cache::ufs::{UfsError, UnderStore, WebOptions, WebStore};
+use stormglass_cache_peers::web::{Ratio, WebFaults, WebServer, WebTree};
 use stormglass_lab::base::{Content, HostId, Seed, SimTime, lock};
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::web::{Ratio, WebFaults, WebServer, WebTree};
 
 const DIR: &str = "/apache/hbase/stable";
 const URL: &str = "https://mirror/apache/hbase/stable/";

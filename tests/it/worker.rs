@@ -9,11 +9,11 @@ use bench::{Bench, CLIENT, Client, Mood};
 use stormglass_cache::wire::rpc::Channel;
 use stormglass_cache::wire::worker::{UfsBlock, WorkerRequest};
 use stormglass_cache::wire::{BlockId, FsError, InodeId, Medium, TierUsage, UfsRef};
+use stormglass_cache_peers::web::{WebFaults, WebServer};
 use stormglass_lab::base::{Content, lock};
 use stormglass_lab::rt::task::spawn;
 use stormglass_lab::rt::time::sleep;
 use stormglass_lab::world::disk::{DiskFault, Odds, Pages};
-use stormglass_lab::world::web::{WebFaults, WebServer};
 use stormglass_planted::thresholds::{Threshold, lower};
 use stormglass_planted::{Bug, plant};
 
@@ -31,7 +31,7 @@ fn content() -> Content {
 /// The `sequence`-th block of the mirror's file as it is now.
 fn ufs(mirror: &WebServer, sequence: u64) -> UfsBlock {
     let file = mirror.with_tree(|tree| tree.file(FILE).unwrap());
-    let fingerprint = stormglass_lab::world::web::answer::etag(file);
+    let fingerprint = stormglass_cache_peers::web::answer::etag(file);
     let source = UfsRef { url: format!("http://mirror{FILE}"), fingerprint };
     UfsBlock { source, offset: sequence * BLOCK, length: BLOCK }
 }

@@ -12,6 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 
 use stormglass_cache::zookeeper::{Code, Connection, Create, Heard, Session, ZkError};
+use stormglass_cache_peers::zookeeper::{CLIENT_PORT, Ensemble};
 use stormglass_lab::base::{Seed, lock};
 use stormglass_lab::rt::net::{self, TcpListener, TcpStream};
 use stormglass_lab::rt::task::{Scope, spawn};
@@ -19,7 +20,6 @@ use stormglass_lab::rt::time::{Duration, sleep};
 use stormglass_lab::rt::{Either, select2};
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::zookeeper::{CLIENT_PORT, Ensemble};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const FRAMES: &str = include_str!("zookeeper/3.8.0.frames");

@@ -10,7 +10,7 @@ use stormglass_cache::wire::{FsResult, MountOptions};
 use crate::base::{Secret, lock};
 use crate::oracle::deadlines::SHORT;
 use crate::rt::time::Instant;
-use crate::world::s3::S3Server;
+use stormglass_cache_peers::s3::S3Server;
 
 pub(crate) struct Keys {
     server: Arc<S3Server>,

@@ -11,7 +11,7 @@ use crate::oracle::shared_store::content_of;
 use crate::rt::fs::unix::{self, Type};
 use crate::rt::fs::{self, FileKind};
 use crate::rt::time::{Instant, wall};
-use crate::world::s3::S3Server;
+use stormglass_cache_peers::s3::S3Server;
 
 /// The name of its files. No client of the cache makes one.
 pub(crate) const THEIRS: &str = "theirs";

@@ -4,11 +4,6 @@
 
 pub mod disk;
 pub mod engine;
-pub mod hdfs;
 pub mod lab;
-mod requests;
-pub mod s3;
 #[doc(hidden)]
 pub mod store_log;
-pub mod web;
-pub mod zookeeper;

@@ -40,6 +40,6 @@ pub struct StoreChange {
 }
 
 /// The end of a log, from this time on.
-pub(super) fn since(log: &[StoreChange], from: SimTime) -> Vec<StoreChange> {
+pub fn since(log: &[StoreChange], from: SimTime) -> Vec<StoreChange> {
     log[log.partition_point(|change| change.at < from)..].to_vec()
 }

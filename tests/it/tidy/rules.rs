@@ -57,8 +57,9 @@ const RT: &str = "src/rt/";
 const BELOW_RT: [&str; 4] = ["base", "credentials", "erased", "trace"];
 
 /// The packages without layers.
-const APART: [&str; 9] = [
+const APART: [&str; 10] = [
     "src/cache/",
+    "src/cache-peers/",
     "src/cache-serve/",
     "src/guest/",
     "src/kernel/",
@@ -73,7 +74,15 @@ const APART: [&str; 9] = [
 const DOORS: [(&str, &[&str]); 11] = [
     (
         "stormglass_lab::",
-        &["src/lib.rs", "src/cache-sim/lib.rs", "src/programs-kube/", "src/programs/", "src/guest/", "src/kernel/"],
+        &[
+            "src/lib.rs",
+            "src/cache-sim/lib.rs",
+            "src/cache-peers/lib.rs",
+            "src/programs-kube/",
+            "src/programs/",
+            "src/guest/",
+            "src/kernel/",
+        ],
     ),
     ("tokio::", &["src/rt/", "src/lab/names/", "src/lab/world/engine/turmoil/", "src/cache-serve/"]),
     ("openraft::", &["src/rt/raft.rs", "src/cache/master/"]),
@@ -84,9 +93,7 @@ const DOORS: [(&str, &[&str]); 11] = [
             "src/rt/hyper_io.rs",
             "src/programs-kube/plane/real/",
             "src/cache/ufs/",
-            "src/lab/world/hdfs/",
-            "src/lab/world/s3/",
-            "src/lab/world/web/",
+            "src/cache-peers/",
             "src/kube/apiserver/",
             "src/kube/client/",
             "src/kube/kubelet/server.rs",

@@ -15,12 +15,12 @@ use stormglass_cache::worker::Worker;
 use stormglass_cache::worker::config::{Tuning, WorkerConfig};
 use stormglass_cache::worker::store::LevelConfig;
 use stormglass_cache::worker::store::plan::Level;
+use stormglass_cache_peers::web::{WebServer, WebTree};
 use stormglass_lab::base::{Content, HostId, ProcessId, Seed, lock};
 use stormglass_lab::rt::net::TcpListener;
 use stormglass_lab::world::disk::{DiskConfig, DiskId};
 use stormglass_lab::world::engine::glass::Glass;
 use stormglass_lab::world::lab::Lab;
-use stormglass_lab::world::web::{WebServer, WebTree};
 
 use super::BLOCK;
 

@@ -12,9 +12,9 @@ use crate::oracle::history::Content;
 use crate::scenario::Scenario;
 use crate::workload::outside::Outside;
 use crate::world::lab::Lab;
-use crate::world::s3::{Bucket, S3Server};
 use crate::world::store_log::StoreChange;
-use crate::world::web::body::FileBytes;
+use stormglass_cache_peers::s3::{Bucket, S3Server};
+use stormglass_cache_peers::web::body::FileBytes;
 
 /// A file of an under-store, or the marker of a directory.
 pub(crate) struct StoredObject {

@@ -30,7 +30,7 @@ pub use crate::scenario::control::JOURNAL_PORT;
 use crate::scenario::tachyon::Tachyon;
 use crate::scenario::target::Role;
 use crate::scenario::{Parameters, Scenario, url_host};
-use crate::world::zookeeper::Ensemble;
+use stormglass_cache_peers::zookeeper::Ensemble;
 
 /// Clients and workers connect to masters here.
 pub const MASTER_PORT: u16 = 26000;

@@ -17,10 +17,10 @@ use crate::rt::backend::BoxFuture;
 use crate::scenario::fault::StoreFailure;
 use crate::scenario::world::StoreKind;
 use crate::scenario::{Credentials, KeyPair, Odds, SecretPair, UnderStore};
-use crate::world::hdfs::{HdfsFaults, HdfsServer};
-use crate::world::s3::{S3Faults, S3Server};
-use crate::world::web::body::FileBytes;
-use crate::world::web::{Ratio, WebFaults, WebServer, WebTree};
+use stormglass_cache_peers::hdfs::{HdfsFaults, HdfsServer};
+use stormglass_cache_peers::s3::{S3Faults, S3Server};
+use stormglass_cache_peers::web::body::FileBytes;
+use stormglass_cache_peers::web::{Ratio, WebFaults, WebServer, WebTree};
 
 /// When the objects of a scenario were made: 2021-04-19 20:33 UTC, as the files of its mirrors.
 const MTIME_S: u64 = 1_618_864_380;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::tree::{HdfsTree, Node, Refusal};
 use crate::base::percent::decode;
-use crate::world::web::answer::{Answer, AnswerBody};
+use crate::web::answer::{Answer, AnswerBody};
 
 /// Before every path.
 const PREFIX: &str = "/webhdfs/v1";

@@ -16,8 +16,8 @@ use super::auth::Refusal;
 use super::bucket::{Bucket, Object, Query};
 use super::{payload, xml};
 use crate::base::percent::decode;
-use crate::world::web::answer::{Answer, AnswerBody, byte_range};
-use crate::world::web::page::http_date;
+use crate::web::answer::{Answer, AnswerBody, byte_range};
+use crate::web::page::http_date;
 
 /// Most objects and prefixes of one page: Amazon's.
 const PAGE_MAX: usize = 1000;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use bytes::{Bytes, BytesMut};
 
 use crate::base::Content;
-use crate::world::web::body::FileBytes;
+use crate::web::body::FileBytes;
 
 /// Why HDFS refuses, in Java's words.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -24,9 +24,9 @@ use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
 use crate::rt::time::{sleep, wall};
-use crate::world::web::Ratio;
-use crate::world::web::answer::{Answer, AnswerBody};
-use crate::world::web::body::WebBody;
+use crate::web::Ratio;
+use crate::web::answer::{Answer, AnswerBody};
+use crate::web::body::WebBody;
 
 /// `dfs.namenode.http-address` of Hadoop 2.
 pub const NAMENODE_PORT: u16 = 50070;
@@ -149,7 +149,7 @@ impl HdfsServer {
         part: Part,
         chance: Arc<Mutex<Stream>>,
     ) -> io::Result<Response<WebBody>> {
-        crate::world::requests::trace(&request);
+        crate::requests::trace(&request);
         let fault = self.arrived(&mut lock(&chance));
         let (parts, body) = request.into_parts();
         let host = parts.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();

@@ -11,8 +11,8 @@ use bytes::{Bytes, BytesMut};
 use crate::base::sigv4::payload_hash;
 use crate::base::{Content, SimTime};
 use crate::rt::backend::world_now;
-use crate::world::store_log::{self, Author, Origin, StoreChange};
-use crate::world::web::body::FileBytes;
+use crate::store_log::{self, Author, Origin, StoreChange};
+use crate::web::body::FileBytes;
 
 /// One object.
 #[derive(Debug, Clone, PartialEq, Eq)]

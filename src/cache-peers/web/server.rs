@@ -159,7 +159,7 @@ impl WebServer {
         request: Request<Incoming>,
         chance: Arc<Mutex<Stream>>,
     ) -> Result<Response<WebBody>, Infallible> {
-        crate::world::requests::trace(&request);
+        crate::requests::trace(&request);
         let delay = self.arrived();
         if !delay.is_zero() {
             sleep(delay).await;

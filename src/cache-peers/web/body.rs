@@ -32,7 +32,7 @@ impl FileBytes {
 const CHUNK_BYTES: u64 = 64 * 1024;
 
 /// A body on its way.
-pub(in crate::world) enum WebBody {
+pub(crate) enum WebBody {
     Text(Option<Bytes>),
     Part {
         content: FileBytes,
@@ -45,7 +45,7 @@ pub(in crate::world) enum WebBody {
 
 impl WebBody {
     /// `sent`: break the connection after so many bytes.
-    pub(in crate::world) fn new(body: AnswerBody, sent: Option<u64>) -> Self {
+    pub(crate) fn new(body: AnswerBody, sent: Option<u64>) -> Self {
         match body {
             AnswerBody::Text(text) => Self::Text((!text.is_empty()).then(|| Bytes::from(text))),
             AnswerBody::Part { content, offset, length } => {

@@ -27,11 +27,11 @@ use crate::rt::interpose::clock_unread;
 use crate::rt::net::{TcpListener, TcpStream};
 use crate::rt::task::Scope;
 use crate::rt::time::{sleep, wall, yield_now};
-use crate::world::store_log::Origin;
-use crate::world::web::Ratio;
-use crate::world::web::answer::{Answer, AnswerBody};
-use crate::world::web::body::FileBytes;
-use crate::world::web::body::WebBody;
+use crate::store_log::Origin;
+use crate::web::Ratio;
+use crate::web::answer::{Answer, AnswerBody};
+use crate::web::body::FileBytes;
+use crate::web::body::WebBody;
 
 /// Longest body that is taken, in bytes; Amazon takes 5 GiB.
 const BODY_BYTES_MAX: usize = 256 << 20;
@@ -237,7 +237,7 @@ impl S3Server {
         sender: IpAddr,
         chance: Arc<Mutex<Stream>>,
     ) -> io::Result<Response<WebBody>> {
-        crate::world::requests::trace(&request);
+        crate::requests::trace(&request);
         let delay = self.arrived();
         self.wait_if_held(sender).await;
         let (parts, body) = request.into_parts();
