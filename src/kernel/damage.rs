@@ -5,7 +5,6 @@ use std::io;
 use stormglass_lab::__private::{Act, Damage, Detail, masked};
 use stormglass_lab::Sim;
 use stormglass_lab::base::Stream;
-use stormglass_lab::sim::mistake;
 use stormglass_lab::trace::Kind as Event;
 
 use crate::container::Source;
@@ -99,19 +98,5 @@ pub fn carry_out(sim: &Sim, site: Option<Site<'_>>, act: &mut Act) -> bool {
     };
     sim.reporter().count("files damaged", 1);
     sim.lab().world.record(Some(host), Event::Log { level: "WARN", target: "damage".into(), message });
-    true
-}
-
-/// The carrier of the two steps in a Rust test, whose targets are hosts.
-pub(crate) fn on_host(sim: &Sim, act: &mut Act) -> bool {
-    if !matches!(act.detail, Detail::FlipBit(_) | Detail::Truncate(_)) {
-        return false;
-    }
-
-    let host = act.target.clone();
-    if !sim.host_names().contains(&host) {
-        mistake(&format!("there is no host `{host}` for `{}`", act.kind.name));
-    }
-    carry_out(sim, Some(Site { host: &host, settings: &Settings::default() }), act);
     true
 }

@@ -1,5 +1,6 @@
 //! Unmodified executables as guests.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
@@ -35,6 +36,8 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 #[must_use]
 pub struct Executable {
     settings: Settings,
+    /// The images that the step `upgrade_image` may name.
+    upgrades: BTreeMap<String, Image>,
 }
 
 /// It leaves out the arguments, the environment and the files, which may hold secrets.
@@ -47,7 +50,7 @@ impl fmt::Debug for Executable {
 #[doc(hidden)]
 impl From<Settings> for Executable {
     fn from(settings: Settings) -> Self {
-        Self { settings }
+        Self { settings, upgrades: BTreeMap::new() }
     }
 }
 
@@ -79,7 +82,7 @@ impl Executable {
         }
         settings.set_directory(&format!("/{}", config.directory));
         settings.user = config.user;
-        Self { settings }
+        settings.into()
     }
 
     /// Adds arguments.
@@ -168,6 +171,17 @@ impl Executable {
         self
     }
 
+    /// Names an image for the step `upgrade_image`. A server keeps its command, its environment and its disk in an upgrade.
+    pub fn image_for_upgrade(mut self, name: &str, image: &Image) -> Self {
+        self.upgrades.insert(name.into(), image.clone());
+        self
+    }
+
+    pub(crate) fn upgraded_to(mut self, name: &str) -> Option<Self> {
+        self.settings.image = Some(self.upgrades.get(name)?.clone());
+        Some(self)
+    }
+
     /// For pods.
     #[doc(hidden)]
     pub fn into_settings(self) -> Settings {
@@ -188,8 +202,12 @@ impl Executable {
     /// Adds a host that runs the program, and runs it again after each restart. It must stay in the foreground: any end that no fault has
     /// caused fails the test, unless the host [may crash](Sim::may_crash).
     pub fn server(&self, sim: &Sim, name: &str) {
-        let own = self.clone();
-        serve_changing(sim, name, move || own.clone());
+        let kernel = kernel(sim);
+        let host = name.to_owned();
+        let first = self.clone();
+
+        kernel.servers.set(name, first.clone());
+        serve_changing(sim, name, move || kernel.servers.get(&host).unwrap_or_else(|| first.clone()));
     }
 
     async fn serve(self, kernel: Rc<Kernel>, reporter: Reporter, host: String) {

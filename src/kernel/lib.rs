@@ -35,6 +35,8 @@ pub mod inspect;
 pub mod reports;
 #[doc(hidden)]
 pub mod settings;
+#[doc(hidden)]
+pub mod test_steps;
 
 use std::fmt;
 

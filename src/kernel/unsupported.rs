@@ -55,6 +55,7 @@ pub struct Kernel {
     pub world: Rc<dyn World>,
     pub(crate) contacts: Contacts,
     pub(crate) child_judge: RefCell<Option<ChildJudge>>,
+    pub(crate) servers: crate::test_steps::Servers,
     never: Infallible,
 }
 

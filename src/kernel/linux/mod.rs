@@ -127,6 +127,7 @@ pub struct Kernel {
     containers: RefCell<BTreeMap<HostId, Rc<Container>>>,
     pub(crate) contacts: Contacts,
     pub(crate) child_judge: RefCell<Option<ChildJudge>>,
+    pub(crate) servers: crate::test_steps::Servers,
     executables: exe::Executables,
     pub guests: forks::Guests,
     supervised: Rc<exe::Supervised>,
@@ -189,6 +190,7 @@ impl Kernel {
             containers: RefCell::default(),
             contacts: Contacts::default(),
             child_judge: RefCell::default(),
+            servers: crate::test_steps::Servers::default(),
             executables: exe::Executables::new(sim.chance("executables")),
             guests: forks::Guests::default(),
             reports: reports(),
@@ -200,7 +202,7 @@ impl Kernel {
         let installed = || {
             let kernel = Rc::new(new());
             sim.set_kernel(kernel.clone());
-            sim.set_stage_without_images(Rc::new(crate::damage::on_host));
+            sim.set_stage_without_images(Rc::new(crate::test_steps::carry_out));
             kernel
         };
         Ok(KERNEL.with(|kernel| kernel.get_or_init(installed).clone()))

@@ -19,6 +19,8 @@ use crate::harness::inject::kinds::power_loss::PowerLoss;
 use crate::harness::search::probe::host_kind;
 use crate::harness::value::Span;
 
+const RESTART_AFTER_OUT_OF_MEMORY: Duration = Duration::from_secs(1);
+
 /// Carries out the steps that it knows, and returns false for any other. The plan keeps what it adds to a step's detail.
 pub type Carrier = Rc<dyn Fn(&Sim, &mut Act) -> bool>;
 
@@ -199,11 +201,16 @@ impl Sim {
         let name = act.kind.name;
         match act.kind.needs {
             Needs::Hosts => {}
-            Needs::Servers if !matches!(act.detail, Detail::UpgradeImage { .. }) => {}
-            Needs::Files if matches!(act.detail, Detail::FlipBit(_) | Detail::Truncate(_)) => {
-                mistake(&format!("`{name}` needs a guest or an executable"))
-            }
-            Needs::Files | Needs::Servers => mistake(&format!("`{name}` needs a scenario of executables")),
+            Needs::Files | Needs::Servers => match act.detail {
+                Detail::FlipBit(_) | Detail::Truncate(_) => {
+                    mistake(&format!("`{name}` needs a guest or an executable"))
+                }
+                Detail::Run { .. } | Detail::UpgradeImage { .. } => {
+                    mistake(&format!("`{name}` needs a host whose server is an `Executable`; `{}` is none", act.target))
+                }
+                Detail::Admin { .. } => mistake("`admin` needs a built-in workload of a scenario file"),
+                _ => {}
+            },
             Needs::ControlPlane => mistake(&format!("`{name}` needs a scenario with `control_plane`")),
             Needs::Cluster => {
                 mistake(&format!("`{name}` needs a storm of a cluster, from the package `stormglass-pods`"))
@@ -229,7 +236,8 @@ impl Sim {
                 arm(*calls, *only, Act::on_host(&PowerLoss {}, act.target.clone(), act.lasting));
             }
             // A storm does not stop a host that is down already.
-            (Detail::NewAddress {} | Detail::SilentKill {}, _) if self.running(&act.target).is_none() => {}
+            (Detail::NewAddress {} | Detail::SilentKill {} | Detail::OutOfMemory {}, _)
+                if self.running(&act.target).is_none() => {}
             (Detail::NewAddress {}, _) => {
                 self.restart_at_new_address(&act.target).lasts(act.lasting.unwrap_or_default().0);
             }
@@ -237,6 +245,8 @@ impl Sim {
             (Detail::ServiceFails { answers, odds }, _) => {
                 self.fail_service(&act.target, *answers, *odds).lasts(act.lasting.unwrap_or_default().0);
             }
+            // A server that is no executable has only one process.
+            (Detail::OutOfMemory {}, _) => self.kill(&act.target).lasts(RESTART_AFTER_OUT_OF_MEMORY),
             (Detail::ClockStep { seconds }, _) => self.step_clock(&act.target, *seconds),
             (Detail::SlowCpu { per_call }, _) => {
                 self.slow_cpu(&act.target, per_call.0).lasts(act.lasting.unwrap_or_default().0);

@@ -6,6 +6,7 @@
 mod at_disk_call;
 pub(crate) mod boot;
 mod checks;
+mod clients;
 pub(crate) mod course;
 pub(crate) mod covered;
 mod crash_loop;
@@ -52,6 +53,7 @@ use std::time::Duration;
 
 #[doc(hidden)]
 pub use checks::Reporter;
+pub use clients::Client;
 pub use draw::Kind;
 pub use faults::Fault;
 #[doc(hidden)]
@@ -63,7 +65,7 @@ pub use tell::{fail, mistake, say};
 
 use self::failure::{Evidence, Failure, FailureKind};
 use self::known::KnownBugs;
-use self::program::{ClientEnd, Errors};
+use self::program::Errors;
 use crate::base::{HostId, ProcessId, Seed, SimTime, Stream};
 use crate::harness::inject::Injector;
 use crate::harness::inject::ledger::{Blocked, Ledger};
@@ -115,29 +117,6 @@ struct Host {
 impl Host {
     fn disks(&self) -> Vec<DiskId> {
         [self.disk].into_iter().chain(self.volumes.iter().copied()).collect()
-    }
-}
-
-/// A handle to a client's output; see [`Sim::wait`].
-#[derive(Debug)]
-#[must_use = "wait for it, or start it with `client`"]
-pub struct Client<T> {
-    name: String,
-    process: ProcessId,
-    output: Rc<RefCell<Option<T>>>,
-}
-
-impl<T> Client<T> {
-    /// Its process in the world.
-    #[doc(hidden)]
-    pub const fn process(&self) -> ProcessId {
-        self.process
-    }
-
-    /// Its output, if it has returned.
-    #[doc(hidden)]
-    pub fn take(&self) -> Option<T> {
-        self.output.take()
     }
 }
 
@@ -308,84 +287,6 @@ impl Sim {
     /// Lets hosts use real files and sockets. Without it, a host that writes a real file or opens a real socket fails the test.
     pub fn allow_real_io(&self) {
         escape::watch(false);
-    }
-
-    /// Runs `future` in the background on the host `name`, which is added if needed. The test waits for all its
-    /// clients, and fails if one returns an error.
-    pub fn client<F>(&self, name: &str, future: F)
-    where
-        F: Future + 'static,
-        F::Output: Ending,
-    {
-        let end = ClientEnd { errors: self.client_errors.clone(), host: name.to_owned() };
-        let client = self.start_client(name, async move {
-            // A local is dropped while a panic unwinds; a captured value only after that.
-            let end = end;
-            if let Some(error) = future.await.error() {
-                end.fail(error);
-            }
-        });
-        self.clients.borrow_mut().insert(client.process, client);
-    }
-
-    /// Like [`Self::client`], but returns a handle to the output.
-    pub fn start_client<F>(&self, name: &str, future: F) -> Client<F::Output>
-    where
-        F: Future + 'static,
-        F::Output: 'static,
-    {
-        self.start_process(name, name, future)
-    }
-
-    /// `label` names the process in the log.
-    fn start_process<F: Future<Output: 'static> + 'static>(
-        &self,
-        name: &str,
-        label: &str,
-        future: F,
-    ) -> Client<F::Output> {
-        let (host, _) = self.machine(name);
-        let output = Rc::new(RefCell::new(None));
-        let into = output.clone();
-        let program = here::program(async move {
-            let gave = future.await;
-            into.replace(Some(gave));
-        });
-        match self.lab.world.start(host, label, program) {
-            Ok(process) => {
-                self.with(name, |host| {
-                    host.clients.push(process);
-                    host.latest = Some(process);
-                });
-                Client { name: name.to_owned(), process, output }
-            }
-            Err(error) => mistake(&format!("`{name}` cannot start a process now: {error}")),
-        }
-    }
-
-    /// Advances time until the client finishes, and returns its output.
-    pub fn wait<T>(&self, client: Client<T>) -> T {
-        self.go(self.lab.now() + PATIENCE, Some((&client.name, client.process)));
-        let output = client.output.take();
-        output.unwrap_or_else(|| fail(&format!("`{}` was killed before it had ended", client.name)))
-    }
-
-    /// Runs `future` on the test's own host, and returns its output.
-    pub fn run<F>(&self, future: F) -> F::Output
-    where
-        F: Future + 'static,
-        F::Output: 'static,
-    {
-        self.run_on(TEST, future)
-    }
-
-    /// Runs `future` on the host `name`, alongside its program, and returns its output.
-    pub fn run_on<F>(&self, name: &str, future: F) -> F::Output
-    where
-        F: Future + 'static,
-        F::Output: 'static,
-    {
-        self.wait(self.start_client(name, future))
     }
 
     /// Advances simulated time by `time`.

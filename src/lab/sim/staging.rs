@@ -99,6 +99,12 @@ impl Sim {
         client
     }
 
+    /// Starts such a command as a client: the test waits for it, and fails with its error.
+    pub fn await_command(&self, host: &str, command: impl Future<Output = Result<(), String>> + 'static) {
+        let process = self.add_client(host, COMMAND, command);
+        self.spare_process(host, process);
+    }
+
     /// The names of all hosts.
     pub fn host_names(&self) -> Vec<String> {
         self.hosts.borrow().keys().cloned().collect()
@@ -123,7 +129,7 @@ impl Sim {
         storms.resolver = Some(resolver);
     }
 
-    /// Sets what carries out the steps on files in a simulation that has no such stage.
+    /// Sets what carries out the steps that need the kernel, in a simulation that has no such stage.
     pub fn set_stage_without_images(&self, stage: Carrier) {
         self.storms.borrow_mut().stage.get_or_insert(stage);
     }

@@ -309,12 +309,8 @@ impl Stage {
     }
 
     fn run_out_of_memory(&self, sim: &Sim, host: &str) {
-        if !kernel(sim).run_out_of_memory(sim.machine(host).0) {
-            return sim.note_miss(format!("no server ran on `{host}`, so `out_of_memory` killed nothing"));
-        }
-
-        sim.note_out_of_memory(host);
-        if let Some(services) = self.services.get() {
+        let has_killed = stormglass_kernel::test_steps::run_out_of_memory(sim, host);
+        if let Some(services) = self.services.get().filter(|_| has_killed) {
             services.note_out_of_memory(host, sim.now());
         }
     }

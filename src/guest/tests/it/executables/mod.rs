@@ -3,6 +3,7 @@
 mod images;
 mod servers;
 mod shortcuts;
+mod steps;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
