@@ -395,6 +395,8 @@ impl Sim {
         self.panics_seen.update(|seen| seen + panics.len());
         let mut of_programs: Vec<Failure> = panics.into_iter().map(|panic| self.crash_of(panic)).collect();
         of_programs.extend(self.errors.take());
+        // The world runs on after the end of a server, and what fails later may only follow from that end.
+        of_programs.sort_by_key(|failure| failure.at);
         self.check_assertions();
 
         for failure in of_programs {

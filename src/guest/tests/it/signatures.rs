@@ -100,3 +100,18 @@ fn hangs_differ_by_what_is_stuck() {
         }),
     ]);
 }
+
+#[test]
+fn the_exit_of_a_server_comes_before_a_later_panic_of_its_client() {
+    crate::fails_with(&["`db` ended at", "exit status 1"], |sim| {
+        guest::server(sim, "db", || {
+            std::thread::sleep(SEC);
+            std::process::ExitCode::FAILURE
+        });
+        let gives_up = |()| {
+            std::thread::sleep(60 * SEC);
+            assert!(black_box(false), "no answer");
+        };
+        guest::call(sim, gives_up, ());
+    });
+}
