@@ -21,6 +21,10 @@ pub(super) const SLOW_CPU: &str = "slow_cpu";
 
 /// Of ten seeds, so many get a sparse storm.
 const SPARSE_IN_TEN: u64 = 6;
+/// A sparse storm has at most so many faults.
+const MOST_SPARSE: u64 = 3;
+/// Of the sparse storms that have room for another fault, one in so many tries to add a relapse.
+const SPARSE_PER_RELAPSE: u64 = 2;
 /// One crash in so many hits many servers at once, in a sparse storm and in a dense one.
 const CRASHES_PER_OUTAGE: [u64; 2] = [4, 16];
 /// A lone server has no peers that react to a long fault, so one in so many of its sparse storms is a series of crashes.
@@ -180,7 +184,7 @@ impl Drawing<'_> {
 
         let mut anchors = anchors.to_vec();
         let mut timed = Vec::new();
-        for _ in 0..rng.range(1..=3) {
+        for _ in 0..rng.range(1..=MOST_SPARSE) {
             let Some(kind) = rng.pick(&own_kinds) else { break };
 
             let after_anchor = rng.pick(&anchors).map(|anchor| *anchor + spread(rng, whole / 4000, whole / 8));
@@ -202,7 +206,38 @@ impl Drawing<'_> {
             timed.extend(self.one(kind, rng, Span(lasting), true).map(|episode| (at, episode)));
             anchors.extend([at, at + lasting]);
         }
+
+        let relapse = self.relapse(&timed, generator);
+        timed.extend(relapse);
         timed
+    }
+
+    /// A crash of a server soon after its return from one of these faults. While it catches up, it truncates its log or
+    /// installs a snapshot, and only its next start reads what that has left on its disk.
+    fn relapse(&self, faults: &Timed, generator: &Generator<'_>) -> Option<(Duration, Episode)> {
+        let whole = generator.lasting;
+        let rng = &mut generator.seed.stream("relapse", 0);
+        let has_peers = self.shapes.cast.servers.len() > 1;
+        if !has_peers || faults.len() >= MOST_SPARSE as usize || !rng.ratio(1, SPARSE_PER_RELAPSE) {
+            return None;
+        }
+
+        let (began, episode) = rng.pick(faults)?;
+        let first = episode.acts.first()?;
+        let at = *began + first.lasting?.0 + spread(rng, whole / 64, whole / 4);
+        if at >= whole * 9 / 10 {
+            return None;
+        }
+
+        // The role has moved on by then, so one of its hosts stands in for its earlier holder.
+        let role = self.shapes.roles.iter().find(|role| role.name == first.target);
+        let target = role.map_or(Some(&first.target), |role| rng.pick(&role.hosts))?;
+        let kind = rng.pick(&Vec::from_iter(generator.kinds.iter().copied().filter(|kind| is_crash(kind)))).copied()?;
+        let lasting = Span(spread(rng, whole / 1000, whole / 16));
+
+        let crash = Act::draw(kind, target.clone(), |_, _| None, lasting, rng)?;
+        let may_be_hit = self.shapes.cast.exposed.contains(target) && !self.shapes.is_on_pods();
+        may_be_hit.then(|| (at, Episode::fixed(vec![crash])))
     }
 
     fn drawn_commands(&self, generator: &Generator<'_>) -> Timed {
@@ -275,80 +310,4 @@ impl Faults<Episode> for Drawing<'_> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::shapes::{Cast, Role};
-    use super::*;
-    use crate::base::Seed;
-
-    const LASTING: Duration = Duration::from_secs(20);
-
-    /// The storm of each of 300 seeds, on three servers of which one leads.
-    fn storms(kinds: &[&'static str]) -> Vec<Timed> {
-        let servers = Vec::from(["n1", "n2", "n3"].map(String::from));
-        let cast = Cast { exposed: servers.clone(), machines: servers.clone(), clients: vec!["c".into()], servers };
-        let roles = [Role { name: "leader".into(), hosts: cast.servers.clone() }];
-
-        let draw = |kind: &str, rng: &mut Stream, lasting| {
-            Act::draw(kind, rng.pick(&cast.servers)?.clone(), |_, _| Some("c".into()), lasting, rng)
-        };
-        let shapes = Shapes { draw: &draw, cast: &cast, roles: &roles };
-        let drawing = Drawing { shapes, is_full: true, faults_per_minute: None, commands: &[] };
-
-        let usual = Generator {
-            seed: Seed(0),
-            lasting: LASTING,
-            kinds,
-            second: LASTING / 120,
-            density: 5,
-            stretch: 1,
-            brief: false,
-        };
-        (0..300).map(|seed| drawing.draw(&Generator { seed: Seed(seed), ..usual })).collect()
-    }
-
-    #[test]
-    fn most_storms_have_few_and_long_faults_and_the_others_have_many() {
-        let all = storms(&["kill", "freeze", "partition", "disk_stall"]);
-
-        let sparse = Vec::from_iter(all.iter().filter(|storm| (1..=3).contains(&storm.len())));
-        assert!((151..240).contains(&sparse.len()), "{}", sparse.len());
-
-        let durations =
-            Vec::from_iter(sparse.iter().copied().flatten().filter_map(|(_, episode)| episode.acts[0].lasting));
-        assert!(3 * durations.iter().filter(|lasting| lasting.0 > LASTING / 20).count() > 2 * durations.len());
-        assert!(all.iter().flatten().all(|(at, _)| *at < LASTING));
-    }
-
-    #[test]
-    fn some_storms_are_a_series_of_one_kind_of_crash_that_mostly_waits_for_syncs() {
-        let waits_for_sync = |(_, episode): &&(Duration, Episode)| {
-            let only = Some(DiskCall::Sync);
-            matches!(episode.acts[0].detail, Detail::KillAtDiskCall { only: own, .. } if own == only)
-        };
-        let is_series = |storm: &&Timed| {
-            let has_only_kills = storm.iter().all(|(_, episode)| episode.acts[0].kind.name == "kill_at_disk_call");
-            storm.len() >= 8 && has_only_kills && 2 * storm.iter().filter(waits_for_sync).count() > storm.len()
-        };
-
-        let count = storms(&["kill", "freeze", "partition"]).iter().filter(is_series).count();
-        assert!((15..45).contains(&count), "{count}");
-    }
-
-    #[test]
-    fn storms_have_each_shape_and_only_the_kinds_that_they_may() {
-        let all = storms(&["kill", "partition", CLOCK_STEP]);
-        let has = |kind: &str, count: usize, target: &str| {
-            all.iter().flatten().any(|(_, Episode { acts, .. })| {
-                acts.len() == count && acts[0].kind.name == kind && acts.iter().any(|act| act.target == target)
-            })
-        };
-
-        assert!(has("kill", 1, "leader") && has("kill", 3, "n2"));
-        assert!(has("partition", 2, "n1") && has("partition", 3, "leader"));
-        assert!(has(CLOCK_STEP, 1, "n3") && has(CLOCK_STEP, 4, "c"));
-
-        for act in all.iter().flatten().flat_map(|(_, episode)| &episode.acts) {
-            assert!(["kill", "kill_at_disk_call", "partition", CLOCK_STEP].contains(&act.kind.name));
-        }
-    }
-}
+mod tests;
