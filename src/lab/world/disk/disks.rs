@@ -19,6 +19,7 @@ use super::files::Tables;
 use super::flusher::Flusher;
 use super::fs::FileSystem;
 use super::store_calls::StoreCalls;
+use super::undone::Undone;
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::rt::backend::FileKind;
 use crate::rt::errno;
@@ -85,7 +86,7 @@ pub(super) struct Mount {
     pub(super) at: String,
     pub(super) disk: DiskId,
     /// The directory of the disk that it shows; empty for the root.
-    directory: String,
+    pub(super) directory: String,
 }
 
 /// Every disk of a world. Single-threaded; calls never re-enter.
@@ -102,6 +103,7 @@ pub struct Disks {
     crash_states: Cell<u8>,
     pub(super) read_listener: RefCell<Option<ReadListener>>,
     pub(super) store_calls: StoreCalls,
+    pub(super) undone: RefCell<Vec<Undone>>,
 }
 
 /// Gets the time, the host and the path of a read.
@@ -172,6 +174,7 @@ impl Disks {
             crash_states: Cell::new(0),
             read_listener: RefCell::new(None),
             store_calls: StoreCalls::default(),
+            undone: RefCell::default(),
             now: Rc::new(now),
             process: Rc::new(process),
             state: RefCell::new(state),
@@ -369,11 +372,11 @@ impl Disks {
     }
 
     fn crash(&self, state: &mut State, id: DiskId) {
-        if let Some(disk) = state.disk(id)
-            && let Some(count) = disk.crash_to((self.now)(), self.crash_state.get())
-        {
-            self.crash_states.update(|most| most.max(count));
-        }
+        self.note_crash(state, id, |disk| {
+            if let Some(count) = disk.crash_to((self.now)(), self.crash_state.get()) {
+                self.crash_states.update(|most| most.max(count));
+            }
+        });
     }
 
     /// The power losses within `act` leave the state with this number, if there is one, and no drawn state.
