@@ -191,7 +191,8 @@ mod seeds;
 pub mod __private {
     pub use stormglass_rt::__private::*;
 
-    pub use crate::history::shown::{linearize, mark_evidence, show_history};
+    pub use crate::history::shown::{linearize, lost_write, mark_evidence, show_history};
+    pub use crate::markers::LostWrite;
     pub use crate::seeds::command::of_test as command_of_test;
     pub use crate::seeds::steering::Listeners;
     pub use crate::sim::boot::{Bootable, SEEDS_PER_BOOT, boot_of};

@@ -104,6 +104,37 @@ pub(crate) struct Notes {
     pub contradiction: Option<SimTime>,
     /// When the last operation that shows its failure was answered. A write is lost only when a later read misses it.
     pub last_evidence: Option<SimTime>,
+    /// The write that a check has last found to be lost.
+    pub lost_write: Option<LostWrite>,
+}
+
+/// An operation of a client that has had its answer.
+#[derive(Debug, Clone)]
+pub struct Exchange {
+    /// The client's host.
+    pub host: HostId,
+    /// What the client has asked.
+    pub call: String,
+    /// When it asked.
+    pub began: SimTime,
+    /// When it had the answer.
+    pub answered: SimTime,
+}
+
+/// An acknowledged change that a later answer contradicts.
+#[derive(Debug, Clone)]
+pub struct LostWrite {
+    /// The change.
+    pub write: Exchange,
+    /// The operation with that answer, if it is known.
+    pub read: Option<Exchange>,
+}
+
+impl LostWrite {
+    /// Lets the report of the run follow this write, unless its failure has another one.
+    pub fn note(self) {
+        with(|notes| notes.lost_write = Some(self));
+    }
 }
 
 /// An operation of a history, for the report.

@@ -192,6 +192,9 @@ impl Outcome {
         for line in self.message.lines().skip(1) {
             let _ = writeln!(text, "{line}");
         }
+        if !brief && !self.answer.account.is_empty() {
+            let _ = writeln!(text, "how it came about:\n  {}", self.answer.account.join("\n  "));
+        }
         if let Some(on_ext4) = self.on_ext4.as_ref().and_then(OnExt4::line) {
             let _ = writeln!(text, "{on_ext4}");
         }
@@ -276,6 +279,7 @@ impl Outcome {
             "verdict": self.verdict,
             "signature": self.signature(),
             "message": self.message,
+            "account": answer.account,
             "of_dependency": self.is_of_dependency,
             "excused": self.is_excused,
             "trace_hash": answer.trace_hash,

@@ -53,6 +53,20 @@ fn lost_bytes_name_the_fault_on_their_worker_and_no_other() {
     let after = report.split_once("faults on what is lost or stuck:\n").expect(&report).1;
     let table = String::from_iter(after.lines().take_while(|line| line.starts_with("      ")));
     assert!(table.contains("power_loss workers") && !table.contains("freeze"), "{report}");
+
+    let path = report.split_once("how it came about").expect(&report).1;
+    assert!(path.contains("` acknowledged `") && path.contains("/blocks/"), "{report}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_lost_entry_has_its_path_in_both_reports() {
+    let (report, page) = reports(&["planted-ack-before-durable", "--seed", "0"]);
+
+    for told in [report, page["account"].to_string()] {
+        for part in ["` acknowledged `", "had that entry in its journal at", "undid unsynced changes"] {
+            assert!(told.contains(part), "{part:?} is not in\n{told}");
+        }
+    }
 }
 
 #[test]

@@ -309,6 +309,17 @@ impl fmt::Display for Stuck {
 /// The title of the table of faults that belongs to the first violation.
 pub(crate) const TOUCHED: &str = "faults on what is lost or stuck";
 
+/// The title of the table with the path of a lost write. It has one sentence in each row.
+pub(crate) const LOST_PATH: &str = "how it came about";
+
+impl Outcome {
+    /// The path of its first lost write, in sentences.
+    pub(crate) fn lost_path(&self) -> Vec<String> {
+        let tables = self.tables.iter().filter(|table| table.title == LOST_PATH);
+        tables.flat_map(|table| table.rows.concat()).collect()
+    }
+}
+
 /// The counter of a run with several masters: how often another one took over before the heal.
 pub(crate) const LEADER_CHANGES: &str = "raft.leader_changes";
 /// The counter of a storm that ends with a dataset: 1 if every status field was compared at the end, else 0.

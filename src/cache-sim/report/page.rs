@@ -148,6 +148,7 @@ pub fn page(film: Film, outcome: &Outcome, program: &str) -> String {
         again: outcome.reproduce(program),
         ended: outcome.ended,
         violations: stuck.into_iter().chain(violations).chain(losses).collect(),
+        account: outcome.lost_path(),
         lost: brief::losses(outcome, &chronicle),
         evidence: evidence.map(|op| Asker(op.client, op.op).to_string()).collect(),
     };

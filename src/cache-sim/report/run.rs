@@ -10,7 +10,7 @@ use super::table::{render, table};
 use crate::base::{SimTime, visible, visible_line};
 use crate::oracle::{FaultEffect, OracleReport, Verdict};
 use crate::outcome::signature::LOST_TO_KNOWN;
-use crate::outcome::{Failover, Outcome, PhaseTime, Stuck, TOUCHED};
+use crate::outcome::{Failover, LOST_PATH, Outcome, PhaseTime, Stuck, TOUCHED};
 use crate::scenario::ExpectedVerdict;
 use crate::world::engine::EngineKind;
 
@@ -22,7 +22,7 @@ pub fn report(outcome: &Outcome, program: &str, paint: Paint) -> String {
     phases(&mut out, outcome, paint);
     failovers(&mut out, outcome, paint);
     faults(&mut out, outcome, paint);
-    for end in outcome.tables.iter().filter(|table| table.title != Stuck::TITLE && table.title != TOUCHED) {
+    for end in outcome.tables.iter().filter(|table| ![Stuck::TITLE, TOUCHED, LOST_PATH].contains(&&*table.title)) {
         section(&mut out, &end.title, paint);
         out += &render(end, 2);
     }
@@ -53,6 +53,13 @@ pub fn ending(outcome: &Outcome, program: &str, paint: Paint) -> String {
             } else {
                 let _ = writeln!(out, "    {}", paint.faint(&visible_line(&circumstances(outcome, at))));
             }
+        }
+    }
+    let lost_path = outcome.lost_path();
+    if !lost_path.is_empty() {
+        section(&mut out, LOST_PATH, paint);
+        for sentence in lost_path {
+            let _ = writeln!(out, "  {}", visible_line(&sentence));
         }
     }
     losses(&mut out, outcome, paint);

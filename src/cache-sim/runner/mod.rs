@@ -19,6 +19,7 @@ mod final_checks;
 mod fluid;
 mod kubernetes;
 mod load;
+mod lost_path;
 mod missing;
 mod moments;
 mod obstacles;

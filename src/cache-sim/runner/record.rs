@@ -87,6 +87,7 @@ impl Runner<'_, Simulated<'_>> {
         outcome.tables.push(masters);
         outcome.tables.extend(pending);
         outcome.tables.extend(outcome.violations.first().and_then(|first| self.stuck_table(first)));
+        outcome.tables.extend(self.lost_path_table(&outcome, &record));
         outcome.tables.extend(self.touched_table(&outcome, &record));
         outcome.counters.extend(has_dataset.then(|| (STATUS_COMPARED.into(), u64::from(status_fields > 0))));
 

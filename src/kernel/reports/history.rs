@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::Value;
-use stormglass_lab::__private::{FailureKind, Finding, mark_evidence, show_history};
+use stormglass_lab::__private::{FailureKind, Finding, LostWrite, lost_write, mark_evidence, show_history};
 use stormglass_lab::base::SimTime;
 use stormglass_lab::history::{History, NoOrder, Open};
 use stormglass_lab::rt::backend::world_now;
@@ -246,6 +246,24 @@ impl Operations {
         }))
     }
 
+    /// The report follows the write of the first loss. `evidence` has the numbers of the operations that show a loss.
+    pub fn add_loss(&self, loss: Loss, evidence: &[usize]) {
+        let mut losses = self.losses.borrow_mut();
+        if losses.is_empty()
+            && let Some(lost) = self.lost_write(&self.history.operations(), evidence)
+        {
+            lost.note();
+        }
+        losses.push(loss);
+    }
+
+    /// The first acknowledged change among the operations that show a violation, and the last other one.
+    fn lost_write(&self, all: &[Recorded], evidence: &[usize]) -> Option<LostWrite> {
+        let answered = || evidence.iter().copied().filter(|number| all[*number].answer.is_some());
+        let write = answered().find(|number| is_ok(&all[*number]) && all[*number].call.action.changes_data())?;
+        lost_write(&self.history, write, answered().rfind(|number| *number != write))
+    }
+
     pub fn check(&self, reporter: &Reporter) {
         /// Fewer successful operations than this get a warning. So do fewer than half of all.
         const FEW: u64 = 10;
@@ -256,7 +274,9 @@ impl Operations {
         let restores = if self.excuses_restores { reporter.restores() } else { Vec::new() };
         let timed = Timed { all: &all, ends: &self.ends };
         let (mut problems, loss) = timed.excuse(problems, &restores, |all| self.problems(all).0);
-        self.losses.borrow_mut().extend(loss.map(Loss::of_restore));
+        if let Some((text, evidence)) = loss {
+            self.add_loss(Loss::of_restore(text), &evidence);
+        }
         if !self.losses.borrow().is_empty() {
             reporter.count("writes between a snapshot and its restore", timed.excused_writes(&restores));
         }
@@ -288,7 +308,8 @@ impl Operations {
             match problem {
                 Problem::Violated(finding, evidence) => {
                     mark_evidence(&self.history, &evidence);
-                    reporter.report_finding(finding);
+                    let lost_write = self.lost_write(&all, &evidence).map(Box::new);
+                    reporter.report_finding(Finding { lost_write, ..finding });
                 }
                 Problem::Unchecked(why) => reporter.void(FailureKind::Unchecked, format!("nothing was checked: {why}")),
                 Problem::Undecided(why) => {
@@ -325,71 +346,4 @@ impl Operations {
 }
 
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    /// Each step is `PROCESS TYPE F [VALUE]`.
-    fn judge(steps: &str) -> String {
-        let mut operations = Operations::default();
-        for step in steps.split("; ") {
-            let words: Vec<&str> = step.split(' ').collect();
-            let mut line = json!({"process": words[0], "type": words[1], "f": words[2], "key": "k"});
-            words.get(3).inspect(|value| line["value"] = value.parse().unwrap());
-            if let Err(why) = operations.add(("c", 1), line) {
-                return why;
-            }
-        }
-        let (problems, _) = operations.verdict(&operations.history.operations());
-        if problems.is_empty() { "Ok()".into() } else { format!("{problems:?}") }
-    }
-
-    #[test]
-    fn each_check_fires_and_only_then() {
-        let (written, added) = ("a invoke write 1; a ok write", "a invoke add 1; a ok add");
-        for (before, after, want) in [
-            (written, "b invoke read; b ok read 1", "Ok("),
-            (written, "b invoke read; b ok read null", "no linearization"),
-            (written, "a invoke write 2; a info write; b invoke read; b ok read 1; b invoke read; b ok read 2", "Ok("),
-            (written, "a invoke write 2; a fail write; b invoke read; b ok read 2", "no linearization"),
-            (
-                written,
-                "a invoke write 2; a ok write; b invoke read; b ok read 1; b invoke read; b ok read null",
-                "empty read",
-            ),
-            (written, "a invoke cas [1,2]; a ok cas; b invoke read; b ok read 2", "Ok("),
-            (written, "a invoke cas [5,2]; a ok cas; b invoke read; b ok read 2", "no linearization"),
-            (written, "a invoke cas [5,2]; a mismatch cas; b invoke read; b ok read 1", "Ok("),
-            (written, "a invoke cas [1,2]; a mismatch cas; b invoke read; b ok read 1", "wrong comparison"),
-            (
-                written,
-                "a invoke write 2; a info write; a invoke cas [1,3]; a mismatch cas; b invoke read; b ok read 2",
-                "Ok(",
-            ),
-            (written, "a invoke write 2; a ok write; b invoke read; b ok read 1", "stale read"),
-            (written, "a invoke write 2; a mismatch write", "only a `cas`"),
-            (added, "b invoke list; b ok list []; b invoke list; b ok list [1]", "a list was stale"),
-            (written, "b invoke read; b info read", "0 reads and 1 writes"),
-            ("b invoke read; b ok read null", written, "no key was read after a write"),
-            (written, "b invoke read; b ok read", "needs a `value`"),
-            (written, "b ok read 1", "no `invoke`"),
-            (written, "b invoke read; b invoke read", "give each thread its own"),
-            (added, "a invoke add 2; a info add; b invoke list; b ok list [1]", "Ok("),
-            (added, "b invoke list; b ok list []", "were lost"),
-            ("a invoke append 1; a ok append", "b invoke poll; b ok poll [1]; b invoke list; b ok list [1]", "Ok("),
-            ("a invoke append 1; a ok append", "a invoke append 2; a ok append", "nobody has read all"),
-            ("a invoke append 1; a ok append", "b invoke poll; b info poll; b invoke list; b ok list [1]", "no `poll`"),
-            ("a invoke append 1; a fail append", "b invoke poll; b ok poll [1]", "never appended"),
-            (written, r#"a invoke txn [["append",1,2]]; a ok txn [["append",1,2]]"#, "no transaction has read"),
-            (written, r#"a invoke txn [["r",1,null]]; a ok txn [["r",2,[]]]"#, "must repeat"),
-            (added, "a invoke add 2; b invoke list; b ok list [1,2]; b invoke list; b ok list [1]", "were lost"),
-            (added, "a invoke add 2; a fail add; b invoke list; b ok list [1,2]", "never added"),
-            (added, "b invoke list; a invoke add 2; a ok add; b ok list [1]", "after the last `add`"),
-            ("a invoke add 1; a info add", "b invoke list; b ok list []", "no `add`"),
-        ] {
-            let said = judge(&format!("{before}; {after}"));
-            assert!(said.contains(want), "{after}: {said}");
-        }
-    }
-}
+mod tests;

@@ -111,9 +111,9 @@ impl Reports {
         self.operations.borrow_mut().findings.push((finding, evidence));
     }
 
-    /// Takes a loss from a built-in workload, which a restore or a setting explains.
-    pub fn add_loss(&self, loss: Loss) {
-        self.operations.borrow().losses.borrow_mut().push(loss);
+    /// Takes a loss from a built-in workload, which a restore or a setting explains. `evidence` is as for a violation.
+    pub fn add_loss(&self, loss: Loss, evidence: &[usize]) {
+        self.operations.borrow().add_loss(loss, evidence);
     }
 
     /// The setup has ended: from now on, the operations are those of the clients.

@@ -94,9 +94,8 @@ fn settled(calls: &[&Recorded]) -> Vec<Recorded> {
 /// What is wrong with the call that had to come next. It is the name of the violation, so it never changes.
 fn name_of(wrong: &NoOrder<Call, Answer>, calls: &[&Recorded]) -> &'static str {
     let was_written = |value: &Text| calls.iter().any(|call| written(call) == Some(value));
-    let first = wrong.stuck.iter().min_by_key(|call| call.returned);
 
-    match first.and_then(|call| call.answer.as_ref()) {
+    match wrong.first_stuck().and_then(|call| call.answer.as_ref()) {
         Some(Answer::Value(value)) if **value == *NOTHING => EMPTY_READ,
         Some(Answer::Value(value)) if was_written(value) => "no linearization for a stale read",
         Some(Answer::Value(_)) => UNKNOWN_VALUE,
@@ -153,7 +152,8 @@ pub fn check(all: &[Recorded]) -> (Vec<Problem>, Option<NoOrder<Call, Answer>>) 
         let name = name_of(&wrong, calls);
         if names.insert(name) {
             let finding = Finding { wider_name: Some(NO_ORDER.into()), ..Finding::new(name, wrong.to_string()) };
-            problems.push(Problem::Violated(finding, Vec::new()));
+            let evidence = wrong.last_change(&Register(NOTHING.into())).into_iter().chain(wrong.first_stuck());
+            problems.push(Problem::Violated(finding, evidence.map(|operation| operation.call.number).collect()));
         }
         first_wrong.get_or_insert(wrong);
 

@@ -57,13 +57,13 @@ impl Timed<'_> {
         self.all.iter().zip(self.ends).filter(is_excused).count() as u64
     }
 
-    /// Sorts the problems of the whole history into those that remain, and the text of the loss that the restores explain.
+    /// Sorts the problems of the whole history into those that remain, and the loss that the restores explain, with its evidence.
     pub fn excuse(
         &self,
         problems: Vec<Problem>,
         restores: &[Restore],
         check: impl Fn(&[Recorded]) -> Vec<Problem>,
-    ) -> (Vec<Problem>, Option<String>) {
+    ) -> (Vec<Problem>, Option<(String, Vec<usize>)>) {
         let Some(last) = restores.last().filter(|_| problems.iter().any(is_violation)) else { return (problems, None) };
 
         let mut remaining = Vec::new();
@@ -84,7 +84,7 @@ impl Timed<'_> {
         let mut loss = None;
         for problem in problems {
             match problem {
-                Problem::Violated(finding, _) => _ = loss.get_or_insert(finding.text),
+                Problem::Violated(finding, evidence) => _ = loss.get_or_insert((finding.text, evidence)),
                 other => remaining.push(other),
             }
         }

@@ -124,6 +124,12 @@ impl<C: Clone, A: Clone> History<C, A> {
     pub fn check<M: Model<Call = C, Answer = A>>(&self, model: &M) -> Result<(), NoOrder<C, A>> {
         let result = search::check(&self.operations(), model);
         self.0.read(|notes| in_world(|| report(notes, result.as_ref().err(), debug_of::<M>)));
+
+        if let Err(wrong) = &result
+            && let Some(write) = wrong.last_change(model)
+        {
+            self.0.read(|notes| in_world(|| note_lost_write::<M>(notes, write, wrong.first_stuck())));
+        }
         result
     }
 
@@ -170,6 +176,15 @@ fn report<C, A>(own: &Notes<C, A>, wrong: Option<&NoOrder<C, A>>, debug: Words<C
     });
 }
 
+type OperationOf<M> = Operation<<M as Model>::Call, <M as Model>::Answer>;
+
+fn note_lost_write<M: Model>(own: &Notes<M::Call, M::Answer>, write: &OperationOf<M>, read: Option<&OperationOf<M>>) {
+    let index_of = |operation: &OperationOf<M>| own.operations.partition_point(|other| other.called < operation.called);
+    if let Some(lost) = own.lost_write(index_of(write), read.map(index_of)) {
+        lost.note();
+    }
+}
+
 /// The call of an operation and its answer, as the report shows them.
 type Words<C, A> = fn(&Operation<C, A>) -> (String, Option<String>);
 
@@ -192,6 +207,29 @@ pub struct NoOrder<C, A> {
     pub stuck: Vec<Operation<C, A>>,
     /// The search took too long: nobody knows.
     pub undecided: bool,
+}
+
+#[doc(hidden)]
+impl<C, A> NoOrder<C, A> {
+    /// The last acknowledged call of the order that has changed the model. A lost or a stale read lacks that change.
+    pub fn last_change<M: Model<Call = C, Answer = A>>(&self, model: &M) -> Option<&Operation<C, A>> {
+        let mut state = model.clone();
+        let mut last = None;
+
+        for operation in &self.order {
+            let before = state.clone();
+            state.apply(&operation.call);
+            if state != before && operation.answer.is_some() {
+                last = Some(operation);
+            }
+        }
+        last.filter(|_| !self.undecided)
+    }
+
+    /// Of the calls that cannot come next, the one that was answered first.
+    pub fn first_stuck(&self) -> Option<&Operation<C, A>> {
+        self.stuck.iter().filter(|operation| operation.answer.is_some()).min_by_key(|operation| operation.returned)
+    }
 }
 
 /// How many calls of the order a report shows.

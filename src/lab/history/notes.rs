@@ -1,9 +1,11 @@
 //! What a [`History`](super::History) has recorded, and where it keeps that: in its own memory, or outside of the calling process.
 
+use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
 
 use super::Operation;
 use crate::base::{HostId, SimTime, lock};
+use crate::markers::{Exchange, LostWrite};
 use crate::rt::backend::{in_world, with_engine, world_now};
 
 /// The operations of one history.
@@ -56,6 +58,18 @@ impl<C, A> Notes<C, A> {
     const fn next_moment(&mut self) -> u64 {
         self.moments += 1;
         self.moments
+    }
+}
+
+impl<C: Debug, A> Notes<C, A> {
+    pub(super) fn lost_write(&self, write: usize, read: Option<usize>) -> Option<LostWrite> {
+        Some(LostWrite { write: self.exchange(write)?, read: read.and_then(|read| self.exchange(read)) })
+    }
+
+    fn exchange(&self, index: usize) -> Option<Exchange> {
+        let operation = self.operations.get(index).filter(|operation| operation.answer.is_some())?;
+        let (host, answered) = self.places[index];
+        Some(Exchange { host: host?, call: format!("{:?}", operation.call), began: operation.at, answered })
     }
 }
 

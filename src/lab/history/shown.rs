@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 pub use super::search::linearize;
 use super::{History, NoOrder, Notes};
-use crate::markers;
+use crate::markers::{self, LostWrite};
 
 /// Shows the operations, with those that have no order as the proof of a violation.
 pub fn show_history<C: Clone + Debug, A: Clone + Debug>(history: &History<C, A>, wrong: Option<&NoOrder<C, A>>) {
@@ -15,6 +15,11 @@ pub fn show_history<C: Clone + Debug, A: Clone + Debug>(history: &History<C, A>,
 /// Call it right after [`show_history`].
 pub fn mark_evidence<C, A>(history: &History<C, A>, indexes: &[usize]) {
     history.0.read(|own| mark(own, indexes));
+}
+
+/// The operations with these indexes as a lost write; none unless the write was answered.
+pub fn lost_write<C: Debug, A>(history: &History<C, A>, write: usize, read: Option<usize>) -> Option<LostWrite> {
+    history.0.read(|own| own.lost_write(write, read))
 }
 
 fn mark<C, A>(own: &Notes<C, A>, indexes: &[usize]) {

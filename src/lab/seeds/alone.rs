@@ -119,6 +119,10 @@ fn simulate<E: Ending>(request: &Request, seeds: &Seeds, test: impl Fn(&Sim) -> 
     if !known.is_empty() && has_ended_in_known_bug(&mut result, known) {
         panic = None;
     }
+    match &panic {
+        Some(_) if !result.account.is_empty() => say(&format!("how it came about:\n  {}", result.account.join("\n  "))),
+        _ => result.account.clear(),
+    }
     result.warnings.extend(request.plan.iter().flat_map(|plan| result.machine.differences(&plan.machine)));
     if let Some(path) = report {
         let verdict = if panic.is_some() { "failed" } else { "passed" };

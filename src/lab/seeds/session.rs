@@ -28,10 +28,11 @@ use crate::sim::step::{Needs, Planned, Targets};
 pub use crate::sim::tally::StormTally;
 pub use crate::sim::tell::MISTAKE;
 use crate::sim::tell::{fail, mistake};
+use crate::sim::trail::Trail;
 use crate::sim::{Sim, TEST, signature};
 use crate::summary::Lead;
 use crate::trace::written::Both;
-use crate::trace::{Event, Kind, Recorder};
+use crate::trace::{Event, Kind, Recorder, Tap};
 use crate::world::engine::{EngineKind, Plan};
 
 /// A run starts again for so many cuts at most.
@@ -56,6 +57,9 @@ pub struct Answer {
     pub failure: Option<(SimTime, String)>,
     /// The signature of that failure.
     pub signature: Option<String>,
+    /// The way from the faults to that failure, or to a loss that fails nothing, in sentences.
+    #[serde(default)]
+    pub account: Vec<String>,
     pub warnings: BTreeSet<String>,
     pub counts: BTreeMap<String, u64>,
     pub machine: Machine,
@@ -143,13 +147,15 @@ impl Session {
         };
         let probe = variation.is_some().then(Probe::default);
         let surveyor = surveys.then(Surveyor::default);
-        let trace =
-            Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap)).surveyed(surveyor.as_ref().map(Surveyor::tap));
+        let trail = Trail::default();
+        let every_event = tap_of(trail.clone(), surveyor.as_ref().map(Surveyor::tap));
+        let trace = Recorder::new(trace).tapped(probe.as_ref().map(Probe::tap)).surveyed(Some(every_event));
         let mut sim = match Sim::new(EngineKind::Glass, Plan { seed, trace, ..Plan::default() }) {
             Ok(sim) => sim,
             Err(error) => fail(&error.to_string()),
         };
         (sim.timeline, sim.alone) = (timeline, true);
+        sim.trail = trail;
         sim.storms.borrow_mut().variation = variation.unwrap_or_default();
         sim.storms.borrow_mut().probe = probe;
         if let Some(surveyor) = surveyor {
@@ -225,6 +231,7 @@ impl Session {
             steps: storms.steps,
             times: storms.times,
             storms: storms.tally,
+            account: sim.account(failure.as_ref(), notes.lost_write.as_ref()),
             signature: failure.as_ref().map(|failure| sim.signatures_of(failure).own),
             kind: take_void().or(failure.map(|failure| failure.kind)),
             known: sim.known.take().seen,
@@ -271,6 +278,7 @@ impl Session {
                 .iter()
                 .map(|(at, message)| Violation::new(Some(*at), FAILURE, message))
                 .collect(),
+            account: answer.account.clone(),
             lost: Vec::new(),
             evidence,
         };
@@ -278,6 +286,15 @@ impl Session {
         let notes = warnings.chain(answer.notes.iter().cloned()).chain(answer.covered.lines());
         page_with_notes(sim.timeline.clone(), &summary, &Vec::from_iter(notes))
     }
+}
+
+fn tap_of(trail: Trail, mut surveyor: Option<Tap>) -> Tap {
+    Box::new(move |event, host| {
+        trail.note(event);
+        if let Some(surveyor) = &mut surveyor {
+            surveyor(event, host);
+        }
+    })
 }
 
 fn message(panic: &(dyn Any + Send)) -> String {

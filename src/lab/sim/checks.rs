@@ -121,6 +121,10 @@ impl Reporter {
         self.0.borrow_mut().is_redundant = Some(is_redundant);
     }
 
+    pub(super) fn all_restores(&self) -> Vec<Restore> {
+        self.0.borrow().restores.clone()
+    }
+
     /// The restores that have put a volume back, and that may excuse a loss.
     pub fn restores(&self) -> Vec<Restore> {
         let findings = self.0.borrow();

@@ -9,6 +9,7 @@ use super::Sim;
 use super::process_end::ProcessEnd;
 use super::tell::{MISTAKE, fail};
 use crate::base::{SimTime, lock};
+use crate::markers::LostWrite;
 
 /// Why a test has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,12 +88,21 @@ pub struct Finding {
     pub text: String,
     /// The servers that it is about, if it is no failure of one host.
     pub services: Vec<String>,
+    /// The write whose path its report shows.
+    pub lost_write: Option<Box<LostWrite>>,
 }
 
 impl Finding {
     /// A finding that has always had this name.
     pub fn new(name: impl Into<String>, text: String) -> Self {
-        Self { name: name.into(), subject: String::new(), wider_name: None, text, services: Vec::new() }
+        Self {
+            name: name.into(),
+            subject: String::new(),
+            wider_name: None,
+            text,
+            services: Vec::new(),
+            lost_write: None,
+        }
     }
 
     /// The same finding, with this subject.

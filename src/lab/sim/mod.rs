@@ -3,6 +3,7 @@
 //! Everything runs in one [`Lab`], and only while a call such as [`Sim::run`] or [`Sim::run_for`] advances time. A
 //! panic or an error that ends a program fails the test at once, unless the host may crash.
 
+mod account;
 mod at_disk_call;
 pub(crate) mod boot;
 mod checks;
@@ -41,6 +42,7 @@ mod styles;
 mod subject;
 pub(crate) mod tally;
 pub(crate) mod tell;
+pub(crate) mod trail;
 pub(crate) mod volumes;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -156,6 +158,7 @@ pub struct Sim {
     pub(crate) roles: roles::Roles,
     /// The faults, for the report.
     pub(crate) timeline: Timeline,
+    pub(crate) trail: trail::Trail,
     /// The failure that ends the test.
     failure: RefCell<Option<Failure>>,
     errors: Errors,
@@ -214,6 +217,7 @@ impl Sim {
             storms: RefCell::default(),
             roles: roles::Roles::default(),
             timeline: Timeline::default(),
+            trail: trail::Trail::default(),
             failure: RefCell::default(),
             errors: Errors::default(),
             client_errors: Errors::default(),

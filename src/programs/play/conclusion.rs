@@ -88,6 +88,10 @@ impl Play<'_> {
             }
         };
 
+        // A known bug has no report.
+        if answer.failure.is_none() && verdict != Verdict::DataLoss {
+            answer.account.clear();
+        }
         if verdict == Verdict::Crash {
             self.harm_at.set(Some(answer.ended));
         }

@@ -110,6 +110,27 @@ fn a_register_that_does_not_sync_is_caught() {
 }
 
 #[test]
+fn a_lost_write_has_its_path() {
+    let path = [
+        "`test` began `Write(7)` at",
+        "and `db` acknowledged it at",
+        "`db` wrote /value at",
+        "and synced that file at",
+        "went back to its snapshot at",
+        "that destroyed the last of those copies",
+        "in the answer to `Read` from `db`",
+    ];
+    fails_with(&path, |sim| {
+        start_server(sim, Guest::new());
+        sim.steps("[snapshot_volumes: {target: db, name: old}, wait: 1s]");
+        guest::call(sim, |()| send_and_record(1, Value::Write(7)), ());
+        sim.steps("[wait: 1s, restore_volumes: {target: db, name: old}, wait: 1s]");
+        guest::call(sim, |()| send_and_record(1, Value::Read), ());
+        register().check(&Register(0)).unwrap();
+    });
+}
+
+#[test]
 fn the_call_of_a_killed_guest_stays_with_an_unknown_outcome() {
     seeds(0..2).run(|sim| {
         start_server(sim, Guest::new());

@@ -44,6 +44,8 @@ pub struct Summary {
     pub ended: SimTime,
     /// The most severe first.
     pub violations: Vec<Violation>,
+    /// The way from the faults to the first violation, in sentences.
+    pub account: Vec<String>,
     /// What the run has lost, in the words of its summary. Empty if the system has no such summary.
     pub lost: Vec<String>,
     /// The operations that prove the violations, by their callers' labels.

@@ -243,7 +243,7 @@ impl FileWorkload {
         self.report_foreign_bytes(&findings);
         for (damage, wrong) in by_damage(last(true)) {
             let text = format!("{} {of_all} are {}{}", wrong.len(), damage.word(), examples(&wrong[..1]));
-            self.kernel.reports().add_loss(Loss::of_restore(text));
+            self.kernel.reports().add_loss(Loss::of_restore(text), &wrong[0].evidence);
             self.reporter.count("files that a restore took back", wrong.len() as u64);
         }
 

@@ -228,9 +228,9 @@ impl StoreWorkload {
                 None => (String::new(), "keys that a restore took back"),
                 Some(allowance) => (format!("; {allowance}"), "keys whose loss a setting allows"),
             };
-            self.kernel
-                .reports()
-                .add_loss(Loss { text: format!("{what}{why}{example}"), holders: Vec::from_iter(holders) });
+            let loss = Loss { text: format!("{what}{why}{example}"), holders: Vec::from_iter(holders) };
+            let change = group[0].missed.last().map(|change| change.number);
+            self.kernel.reports().add_loss(loss, &Vec::from_iter(change.into_iter().chain([group[0].number])));
             self.reporter.count(counted, group.len() as u64);
         }
     }
