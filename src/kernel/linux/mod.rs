@@ -16,6 +16,7 @@ mod hosts;
 mod io;
 mod ipc;
 mod limits;
+mod log_files;
 mod memory;
 mod names;
 mod output;
@@ -120,6 +121,7 @@ pub struct Kernel {
     unix_sockets: socket::UnixNames,
     output: output::Transcripts,
     output_watchers: RefCell<Vec<output::Watcher>>,
+    unfinished_lines: log_files::UnfinishedLines,
     limits: limits::Limits,
     pub names: names::ThreadNames,
     groups: socket::Groups,
@@ -185,6 +187,7 @@ impl Kernel {
             unix_sockets: socket::UnixNames::default(),
             output: output::Transcripts::default(),
             output_watchers: RefCell::default(),
+            unfinished_lines: log_files::UnfinishedLines::default(),
             limits: limits::Limits::default(),
             groups: socket::Groups::default(),
             containers: RefCell::default(),

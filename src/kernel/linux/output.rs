@@ -16,7 +16,7 @@ use crate::ending::plain;
 use crate::settings::Tail;
 
 /// A longer line is logged in parts.
-const LONGEST_LINE: usize = 64 << 10;
+pub(super) const LONGEST_LINE: usize = 64 << 10;
 
 #[derive(Clone, Copy)]
 pub enum Output {

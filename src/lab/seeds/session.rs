@@ -4,18 +4,20 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::base::{Seed, SimTime, visible_line};
+use crate::base::{HostId, Seed, SimTime, visible_line};
 use crate::harness::report::page::{FAILURE, Summary, Violation, page_with_notes};
 use crate::harness::report::timeline::Timeline;
 use crate::harness::search::probe::{Feedback, Probe};
 use crate::harness::sites::{Survey, Surveyor};
 use crate::harness::variation::Branch;
 use crate::markers;
+use crate::rt::backend::world_now;
 use crate::rt::interpose;
 use crate::sim::course::StepResult;
 use crate::sim::covered::Covered;
@@ -163,7 +165,9 @@ impl Session {
             sim.storms.borrow_mut().enumerated = Some(Enumerated::new(surveyor));
         }
         markers::with(|notes| notes.operations = report.then(Vec::new));
-        listen(&sim, show);
+        let show = Rc::new(show);
+        listen(&sim, show.clone());
+        listen_to_files(&sim, report, show);
         // The first hash map of a thread asks for random keys: here the world answers.
         sim.run(async { std::hint::black_box(std::hash::RandomState::new()) });
         Self { sim, acted: BTreeMap::new(), operations: Vec::new() }
@@ -302,7 +306,28 @@ fn message(panic: &(dyn Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".into())
 }
 
-fn listen(sim: &Sim, show: impl Fn(String) + 'static) {
+fn log_line(at: SimTime, host: &str, text: &str) -> String {
+    format!("{:>10.6} {host:<8} {text}", at.elapsed().as_secs_f64())
+}
+
+fn listen_to_files(sim: &Sim, has_report: bool, show: Rc<dyn Fn(String)>) {
+    let names = sim.names();
+    let timeline = has_report.then(|| sim.timeline.clone());
+
+    sim.reporter.listen_to_files(Rc::new(move |host: HostId, path: &str, line: &str| {
+        let names = names.borrow();
+        let host = names.get(host.0 as usize).map_or("", String::as_str);
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let text = format!("{name}: {line}");
+
+        if let Some(timeline) = &timeline {
+            timeline.log(world_now(), host, "INFO", &text);
+        }
+        show(log_line(world_now(), host, &format!("FILE {}", visible_line(&text))));
+    }));
+}
+
+fn listen(sim: &Sim, show: Rc<dyn Fn(String)>) {
     let names = sim.names();
     let roles = sim.roles.clone();
     let listener = move |event: &Event| {
@@ -317,7 +342,7 @@ fn listen(sim: &Sim, show: impl Fn(String) + 'static) {
             Kind::Harness { what, text } => format!("{what} {}", visible_line(text)),
             _ => return,
         };
-        show(format!("{:>10.6} {host:<8} {text}", event.at.elapsed().as_secs_f64()));
+        show(log_line(event.at, host, &text));
     };
     sim.lab().world.listen(Box::new(listener));
 }

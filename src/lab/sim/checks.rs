@@ -24,6 +24,8 @@ use crate::rt::escape;
 use crate::world::engine::Panic;
 
 type AtFinish = Box<dyn FnOnce(&Reporter)>;
+/// Gets the host, the path and the line.
+type FileLog = Rc<dyn Fn(HostId, &str, &str)>;
 
 /// Until a program that may crash is started again, as a supervisor does.
 const BACK_AFTER: Duration = Duration::from_secs(1);
@@ -74,6 +76,7 @@ struct Findings {
     keeps_watching: bool,
     threads: Vec<Rc<dyn Fn() -> Vec<String>>>,
     at_finish: Vec<AtFinish>,
+    file_log: Option<FileLog>,
     counts: BTreeMap<String, u64>,
     machine: Machine,
     /// The spin loops that this run may cut, those that it has cut, and one more that it needs.
@@ -218,6 +221,18 @@ impl Reporter {
     /// Adds a warning; a test prints each once.
     pub fn warn(&self, what: String) {
         self.0.borrow_mut().warnings.insert(masked(&what).into_owned());
+    }
+
+    pub(crate) fn listen_to_files(&self, listener: FileLog) {
+        self.0.borrow_mut().file_log = Some(listener);
+    }
+
+    /// Adds a line of a log file to the log of the run, but not to its trace.
+    pub fn show_line_of_file(&self, host: HostId, path: &str, line: &str) {
+        let listener = self.0.borrow().file_log.clone();
+        if let Some(listener) = listener {
+            listener(host, path, line);
+        }
     }
 
     /// Adds what lists the threads of guests in the report of a deadlock.

@@ -99,7 +99,8 @@ impl Play<'_> {
             message.extend(self.log_around_fault());
         }
 
-        let log = if verdict <= Verdict::DataLoss { Vec::new() } else { self.log.borrow().lines() };
+        let failed_at = answer.failure.as_ref().map(|(at, _)| *at);
+        let log = if verdict <= Verdict::DataLoss { Vec::new() } else { self.log.borrow().lines(failed_at) };
         let mut outcome =
             Outcome { log, booted: self.booted, answer, outages, ..Outcome::without_run(seed, verdict, message) };
         outcome.is_excused = is_excused;

@@ -175,6 +175,9 @@ impl File {
             }
             self.note_modified()?;
             self.mirror_write(at, &bytes[..count])?;
+            if let Some(path) = self.kernel.disks.opened_as(self.key) {
+                process.note_file_write(path, &bytes[..count]);
+            }
         }
         Ok(Timed { result: result.map(|count| at as usize..at as usize + count), takes, stalled })
     }

@@ -178,6 +178,12 @@ impl Disks {
         }
     }
 
+    /// The path by which a file was opened.
+    #[doc(hidden)]
+    pub fn opened_as(&self, file: FileKey) -> Option<Rc<str>> {
+        self.state.borrow().tables.handles.get(file.0).map(|handle| handle.path.clone())
+    }
+
     /// The disk and the inode of an open file.
     pub(super) fn inode_of(&self, file: FileKey) -> io::Result<(DiskId, Inode)> {
         target(&mut self.state.borrow_mut(), file).map(|Target { handle, .. }| (handle.owner.disk, handle.inode))
