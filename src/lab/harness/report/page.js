@@ -447,13 +447,35 @@ document.title = `${run.scenario}, seed ${run.seed}: ${run.verdict}`;
 at("title").textContent = `${run.scenario}, seed ${run.seed}`;
 at("verdict").textContent = `${run.verdict}${run.as_declared && run.violations.length ? ", as the scenario declares" : ""}. Trace ${run.trace}`;
 at("verdict").className = run.as_declared ? "good" : "bad";
+/** One line of a failure. A click leads to its first time, or else to `otherwise`. Each time in it is a link of its own. */
+function sentence(tag, text, otherwise) {
+  const line = document.createElement(tag);
+  const leadTo = (t) => (click) => {
+    click.preventDefault();
+    click.stopPropagation();
+    around(t);
+    lanes.scrollIntoView({ block: "nearest" });
+  };
+
+  // The pieces with odd numbers are the times, in seconds.
+  const pieces = text.split(/(?<=\b(?:at|since) |^ +)(\d+\.\d{3,})\b/);
+  line.append(...pieces.map((piece, number) => {
+    if (number % 2 === 0) return piece;
+    return Object.assign(document.createElement("a"), { href: "#", textContent: piece, onclick: leadTo(piece * 1e6) });
+  }));
+
+  const moment = pieces.length > 1 ? pieces[1] * 1e6 : otherwise;
+  if (moment !== null) Object.assign(line, { className: "leads", onclick: leadTo(moment) });
+  return line;
+}
+
 // A loss has its mark on the timeline, and its text in the list of what was lost.
 at("violations").replaceChildren(...run.violations.filter(({ name }) => name !== "DataLoss").map((violation) => {
   const item = document.createElement("li");
-  item.textContent = violation.text;
-  if (violation.at !== null) item.onclick = () => around(violation.at);
+  item.append(...violation.text.split("\n").map((text) => sentence("div", text, violation.at)));
   return item;
 }));
+at("account").replaceChildren(...run.account.map((text) => sentence("li", text, run.moment)));
 at("lost").hidden = !run.lost.length;
 at("losses").replaceChildren(...run.lost.map((loss) => {
   const item = document.createElement("li");
