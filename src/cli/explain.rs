@@ -8,11 +8,12 @@ use serde_json::json;
 use super::run::Plain;
 use super::search::Search;
 use super::{BAD_INPUT, os, run, system};
+use crate::base::visible_line;
 use crate::driver::{Effort, Failure, SystemUnderTest, counted};
 use crate::harness::search::failures::shrunk;
 
 const EXAMPLES: &str = "\
-Reruns the scenario without each step to find the required steps, shifts each of those to find its time window, and runs other seeds to measure the failure rate. It uses the scenario that `shrink` wrote, if there is one. Run it before and after a code change to see whether a failure became rarer.
+Reruns the scenario without each step to find the required steps, shifts each of those to find its time window, and runs other seeds to measure the failure rate. Then it shows the log lines and requests in which the run differs from the nearest passing run. It uses the scenario that `shrink` wrote, if there is one. Run it before and after a code change to see whether a failure became rarer.
 
 Examples:
   stormglass explain failures/stale-read
@@ -48,6 +49,7 @@ pub fn explain<S: SystemUnderTest>(failure: &Failure<'_, S>, outcome: &S::Outcom
     let effort = Effort { jobs: args.search.jobs(), is_over: &|| false, progress: &progress };
 
     let needs = failure.explain(outcome, &effort).unwrap_or_default();
+    let nearest_pass = failure.nearest_pass(&needs, outcome, &effort);
     let failed = failure.other_seeds(args.runs, &effort);
     bar.finish_and_clear();
 
@@ -56,6 +58,7 @@ pub fn explain<S: SystemUnderTest>(failure: &Failure<'_, S>, outcome: &S::Outcom
         os::json(&json!({
             "signature": failure.signature,
             "needs": needs,
+            "nearest_pass": nearest_pass,
             "other_seeds": args.runs,
             "other_seeds_failed": failed,
         }));
@@ -70,6 +73,9 @@ pub fn explain<S: SystemUnderTest>(failure: &Failure<'_, S>, outcome: &S::Outcom
         let _ = writeln!(text, "  fails only if `{}` comes{}", need.step, need.window);
     }
     let _ = writeln!(text, "  fails with {failed} of {}", counted(args.runs, "other seed", "other seeds"));
+    if let Some(pass) = nearest_pass {
+        let _ = write!(text, "\npasses if {}; {}", visible_line(&pass.change), pass.contrast.text(os::out_columns()));
+    }
 
     os::out(&text);
     0

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::system::{Ending, Run, SystemUnderTest};
 use super::version::with_version;
-use crate::harness::search::explain::window;
+use crate::harness::report::contrast::Contrast;
+use crate::harness::search::explain::{Change, Part, neighbours, window};
 use crate::harness::search::shrink::{Pass, length};
 use crate::harness::search::{System, Trials, files};
 
@@ -51,6 +52,17 @@ pub struct Need {
     pub step: String,
     /// When it must come, to follow "only if it comes".
     pub window: String,
+    part: Part,
+}
+
+/// The passing run that is most like a failing one.
+#[derive(serde::Serialize)]
+pub struct NearestPass {
+    /// How its plan differs, to follow "passes if".
+    pub change: String,
+    /// How the two runs differ.
+    #[serde(flatten)]
+    pub contrast: Contrast,
 }
 
 /// Writes a plan that the user keeps, with the program's version.
@@ -141,9 +153,47 @@ impl<'a, S: SystemUnderTest> Failure<'a, S> {
         let mut needs = Vec::new();
         for part in trials.explain(&self.plan, effort.is_over)? {
             let (step, at) = self.variants.system.step(&self.plan, part.at, outcome);
-            needs.push(Need { step, window: window(&part, at) });
+            needs.push(Need { step, window: window(&part, at), part });
         }
         Some(needs)
+    }
+
+    /// None if no plan near this one passes. `needs` are those of [`Self::explain`].
+    pub fn nearest_pass(&self, needs: &[Need], outcome: &S::Outcome, effort: &Effort<'_>) -> Option<NearestPass> {
+        let system = self.variants.system;
+        let parts = Vec::from_iter(needs.iter().map(|need| need.part.clone()));
+
+        let passing = |(change, plan): (Change, Value)| {
+            let run = system.run_plan(&plan).filter(|run| run.ending == Ending::Passed)?;
+            Some((change, plan, run))
+        };
+        let mut neighbours = neighbours(&self.plan, &parts).into_iter().take_while(|_| !(effort.is_over)());
+        let (change, plan, run) = neighbours.find_map(passing)?;
+
+        let step = |at| system.step(&self.plan, at, outcome).0;
+        let change = match change {
+            Change::Earlier(at, by) => format!("`{}` comes {:.2} s earlier", step(at), by.as_secs_f64()),
+            Change::Later(at, by) => format!("`{}` comes {:.2} s later", step(at), by.as_secs_f64()),
+            Change::Seed(seed) => format!("the seed is {seed}"),
+            Change::Without(at) => format!("`{}` is left out", step(at)),
+        };
+        let contrast = Contrast::of_pages(&self.page_of(&self.plan, outcome)?, &self.page_of(&plan, &run.outcome)?)?;
+        Some(NearestPass { change, contrast })
+    }
+
+    /// The HTML report of a plan, which has the log lines and the requests of every kind of system.
+    fn page_of(&self, plan: &Value, outcome: &S::Outcome) -> Option<String> {
+        let system = self.variants.system;
+
+        files::in_private_folder(|folder| {
+            let path = folder.join("plan.yaml");
+            let page = folder.join("plan.html");
+
+            system.save_plan(plan, Some(outcome), &path).ok()?;
+            system.confirm(&path, &page)?;
+            files::read(&page)
+        })
+        .ok()?
     }
 
     /// How many of the next `count` seeds fail the same way with the same steps.

@@ -47,7 +47,7 @@ pub use command::shell_word;
 pub use enumeration::{Enumeration, SITES, Share, SiteCoverage};
 pub use execution::{Execution, Finished, sweep};
 pub use ext4::OnExt4;
-pub use failure::{Effort, Failure, Need, Shrunk, save_plan};
+pub use failure::{Effort, Failure, NearestPass, Need, Shrunk, save_plan};
 pub use folder::{FailureFiles, File, Folders, Readme, report_shrunk};
 pub use header::{Header, SystemKind};
 pub use hunt::{Event, Hunt, Hunted, ROUND_SEED, hunt};

@@ -13,6 +13,9 @@ use crate::harness::search::hunt::{Hunt, Limits};
 use crate::harness::search::{child, files};
 use crate::harness::wording::counted;
 
+/// The width of two runs side by side.
+const COLUMNS: usize = 120;
+
 /// Shrinks and explains the folder's plan for at most `time`, and writes the reports. Returns the text report and the replay command.
 pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Duration) -> io::Result<(String, String)> {
     let differs = || io::Error::other("its plan does not fail the same way again; is the test deterministic?");
@@ -38,11 +41,16 @@ pub(super) fn finish(test: &Test<'_>, folder: &Path, signature: &str, time: Dura
         let before = counted(shrunk.before, "fault", "faults");
         let _ = writeln!(text, "The storm shrank from {before} to {}{cut_short}.", shrunk.after);
     }
-    for need in failure.explain(&run.outcome, &effort).unwrap_or_default() {
+    let needs = failure.explain(&run.outcome, &effort).unwrap_or_default();
+    for need in &needs {
         let _ = writeln!(text, "  It fails only if `{}` comes{}.", need.step, need.window);
     }
     if shrunk.before > 0 && is_over() {
         text += "  The time is over, so fewer faults may do, and an explanation may be missing; raise `shrink_for`.\n";
+    }
+
+    if let Some(pass) = failure.nearest_pass(&needs, &run.outcome, &effort) {
+        let _ = writeln!(text, "\nIt passes if {}; {}", pass.change, pass.contrast.text(COLUMNS));
     }
 
     if run.outcome.answer.has_used_posix {

@@ -98,6 +98,12 @@ pub fn is_page(text: &str) -> bool {
     text.starts_with("<!doctype html>") && text.contains("<title>stormglass</title>")
 }
 
+/// The JSON in a report.
+pub(super) fn data_of(page: &str) -> Option<&str> {
+    let (_, rest) = page.split_once(r#"<script type="application/json" id="run">"#)?;
+    Some(rest.split_once("</script>")?.0)
+}
+
 /// The report of a run.
 pub fn page(timeline: Timeline, summary: &Summary) -> String {
     page_with_notes(timeline, summary, &[])

@@ -16,6 +16,8 @@ pub type Fails<'a> = &'a mut dyn FnMut(&[Value]) -> Vec<bool>;
 const FAR: Duration = Duration::from_secs(51);
 /// An edge is found to so much.
 const CLOSE: Duration = Duration::from_millis(50);
+/// So many other seeds are tried for a passing run.
+const NEAR_SEEDS: u64 = 4;
 /// So many moves of a step run side by side.
 const TRIES_AT_ONCE: usize = 4;
 
@@ -43,6 +45,47 @@ pub fn explain(scenario: &Value, fails: Fails<'_>) -> Vec<Part> {
             later: room(&|by| moved(scenario, at, by), fails),
         })
         .collect()
+}
+
+/// How a scenario that may pass differs from one that fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    /// The step at this place comes so much earlier.
+    Earlier(usize, Duration),
+    /// The step at this place comes so much later.
+    Later(usize, Duration),
+    /// The same steps have this seed.
+    Seed(u64),
+    /// The step at this place is left out.
+    Without(usize),
+}
+
+/// The scenarios just outside of the rooms of these steps, and then those that differ more.
+/// One with the same faults is nearer than one that lacks a fault, since both runs then log the usual errors of that fault.
+pub fn neighbours(scenario: &Value, parts: &[Part]) -> Vec<(Change, Value)> {
+    let mut shifts = Vec::new();
+    for part in parts {
+        shifts.extend(part.earlier.map(|room| (-((room + CLOSE).as_millis() as i64), part.at)));
+        shifts.extend(part.later.map(|room| ((room + CLOSE).as_millis() as i64, part.at)));
+    }
+    shifts.sort_by_key(|(by, _)| by.abs());
+
+    let mut all = Vec::new();
+    for (by, at) in shifts {
+        let time = Duration::from_millis(by.unsigned_abs());
+        let change = if by < 0 { Change::Earlier(at, time) } else { Change::Later(at, time) };
+        all.extend(moved(scenario, at, by).map(|moved| (change, moved)));
+    }
+    for later in 1..=NEAR_SEEDS {
+        let seed = scenario["seed"].as_u64().unwrap_or_default().wrapping_add(later);
+        let mut reseeded = scenario.clone();
+        reseeded["seed"] = seed.into();
+        all.push((Change::Seed(seed), reseeded));
+    }
+    for part in parts.iter().rev() {
+        all.push((Change::Without(part.at), without(scenario, &format!("/steps/{}", part.at))));
+    }
+    all
 }
 
 /// The window of a step that came `at`, to follow "fails only if it comes".
@@ -132,6 +175,13 @@ mod tests {
             "{parts:?}"
         );
         assert!(runs < 50, "{runs}");
+
+        let neighbours = neighbours(&json!({ "steps": steps }), &parts);
+        let times = Vec::from_iter(neighbours.iter().map(|(.., scenario)| time(scenario, "kill")));
+        assert!(
+            matches!(times[..], [Some(37_950..38_000), Some(43_901..=43_950), Some(40_000), .., None]),
+            "{times:?}"
+        );
     }
 
     #[test]

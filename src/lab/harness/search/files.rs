@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::trace::{Digest, Rolling};
@@ -156,6 +156,19 @@ pub fn remove(path: &Path) {
 /// A path for a file of this process that goes away soon.
 pub fn scratch(name: &str) -> PathBuf {
     std::env::temp_dir().join(format!("stormglass-{}-{name}", std::process::id()))
+}
+
+/// Gives `work` a temporary folder that only this user can read, since a plan may have credentials.
+///
+/// # Errors
+/// If the folder cannot be made.
+pub fn in_private_folder<T>(work: impl FnOnce(&Path) -> T) -> io::Result<T> {
+    let folder = scratch(&fresh_seed().to_string());
+    fs::DirBuilder::new().mode(0o700).create(&folder)?;
+
+    let result = work(&folder);
+    let _ = fs::remove_dir_all(&folder);
+    Ok(result)
 }
 
 /// The path from the root, so that it holds in another directory.
