@@ -91,6 +91,7 @@ pub fn run(args: Args) -> u8 {
         jobs: args.jobs,
         plant: args.plant,
         failures: args.failures,
+        against: None,
         corpus: None,
         search: Some(Searching::Sites),
         fail_on: args.fail_on,

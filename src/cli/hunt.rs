@@ -1,6 +1,6 @@
 //! `stormglass hunt`: storms by seed on all cores, until time is over or enough has failed.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -12,7 +12,9 @@ use super::seeds::Seeds;
 use super::timeout::Timeout;
 use super::{os, run, system};
 use crate::base::Seed;
-use crate::driver::{Enumeration, Event, Hunt, Record, Share, SystemUnderTest, Tolerance, counted};
+use crate::driver::{
+    EarlierHunt, Enumeration, Event, Hunt, Record, Replayed, Share, Summary, SystemUnderTest, Tolerance, counted,
+};
 use crate::harness::search::hunt::Limits;
 use crate::harness::search::shard::Shard;
 use crate::harness::value::Span;
@@ -22,7 +24,7 @@ A storm is a scenario whose faults are generated from the seed; a hunt runs many
 
 Examples:
   stormglass hunt my-scenario --for 10m
-  stormglass hunt --for 8h
+  stormglass hunt --for 8h --against last-night
   stormglass hunt goosefs-storm --seeds 0..1000 --jobs 8
   stormglass hunt --until-failures 1 --failures /tmp/failures
   stormglass hunt --seeds 0..100000 --shard 3/16 --failures /shared/found
@@ -64,6 +66,9 @@ pub struct Args {
     /// Output folder for failures and the hunt's log.
     #[arg(long, value_name = "DIR", default_value = "failures")]
     pub failures: PathBuf,
+    /// The output folder of an earlier hunt: say which failures are new, still there, or fixed.
+    #[arg(long, value_name = "DIR")]
+    pub against: Option<PathBuf>,
     /// Keep the runs that reach new coverage in this folder, which hunts and shards can share, and run mutations of
     /// them.
     #[arg(long, value_name = "DIR")]
@@ -140,6 +145,22 @@ impl Args {
         let lasting = self.lasting.or((self.seeds.is_none() && self.until_failures.is_none()).then_some(USUAL));
         let runs = self.seed_count().map(|seeds| seeds * scenarios as u64);
         Limits { time: lasting.map(Span::get), runs, failures: self.until_failures, shard: self.shard }
+    }
+}
+
+/// Compares a hunt whose failures are in `folder` with an earlier one.
+pub fn compare(
+    earlier: &EarlierHunt,
+    summary: &mut Summary,
+    folder: &Path,
+    is_over: &dyn Fn() -> bool,
+    replay: &dyn Fn(&Path) -> Replayed,
+) {
+    let replay =
+        |plan: &Path| if is_over() { Replayed::Unjudged("the hunt was interrupted".into()) } else { replay(plan) };
+
+    if let Err(error) = earlier.compare(summary, folder, &replay) {
+        os::lost(&folder.to_string_lossy(), &error);
     }
 }
 

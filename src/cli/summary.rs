@@ -84,7 +84,8 @@ fn hints(shrink: Option<String>, replays: &Replays<'_>) -> Vec<String> {
 pub fn print_problems(summary: &Summary) {
     let problems = summary.problems.iter().map(|(verdict, why)| format!("{verdict}: {why}\n"));
     let warnings = summary.command_warnings.iter().map(|warning| format!("warning: {warning}\n"));
-    os::err(&String::from_iter(problems.chain(warnings)));
+    let changes = summary.change_lines().into_iter().map(|line| line + "\n");
+    os::err(&String::from_iter(problems.chain(changes).chain(warnings)));
 }
 
 /// Writes the HTML report beside the failure folders.

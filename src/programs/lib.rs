@@ -27,6 +27,7 @@
 mod deployment;
 mod docker_script;
 mod duties;
+mod earlier;
 mod evidence;
 mod file_system;
 mod images;

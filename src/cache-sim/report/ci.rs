@@ -146,6 +146,10 @@ pub fn markdown(cases: &[Case]) -> String {
 pub fn markdown_with(summary: &Summary, totals: &Totals, replays: &Replays<'_>) -> String {
     let cases = Case::of_hunt(summary, totals, replays);
     let mut out = markdown_with_totals(&cases, &[("hunt", summary.runs, summary.failed())]);
+    let changes = summary.change_lines();
+    if !changes.is_empty() {
+        out += &preformatted(&changes.join("\n"));
+    }
     out += &coverage(totals);
     for point in never_reached(summary, totals) {
         let _ = writeln!(out, "\nnever reached: {}", markup(&point));

@@ -19,7 +19,8 @@ use super::{canary, private_files, program, source};
 use crate::base::{Seed, SimTime, visible_line};
 use crate::deployment::kubernetes::quoted_error;
 use crate::driver::{
-    Difference, Ending, Failure, FailureFiles, File, Fingerprint, Finished, Input, Lead, Run, Start, SystemUnderTest,
+    Difference, Ending, Failure, FailureFiles, File, Fingerprint, Finished, Input, Lead, Replayed, Run, Start,
+    SystemUnderTest,
 };
 use crate::erased;
 use crate::harness::search::child::{MEMORY_LIMIT, Surroundings};
@@ -28,7 +29,7 @@ use crate::harness::search::probe::Feedback;
 use crate::harness::search::shrink::Pass;
 use crate::oracle::{Verdict, Violation};
 use crate::outcome::record::Record;
-use crate::outcome::signature::{cause, signature, variant};
+use crate::outcome::signature::{KNOWN, cause, signature, variant};
 use crate::outcome::totals::Sum;
 use crate::outcome::{Outcome, Phase};
 use crate::report::failure;
@@ -99,6 +100,25 @@ impl Cache {
     /// Reads a plan file, to run on what this system runs on.
     pub fn load(&self, plan: &Path) -> Option<Scenario> {
         load::load_for(&plan.to_string_lossy(), &source::read, self.plan().upstream.as_deref()).ok()
+    }
+
+    /// Runs a plan file of an earlier hunt, to see whether its failure is fixed.
+    pub fn replay_earlier(&self, path: &Path) -> Replayed {
+        let Some(plan) = self.load(path) else { return Replayed::Unjudged("its plan cannot be read".into()) };
+
+        let known = self.known.iter().map(|file| format!("--known={}", files::absolute(&file.to_string_lossy())));
+        let outcome = FailOn::apply(self.fail_on, self.run_file(&plan, known.collect()));
+        if outcome.verdict == Verdict::Vacuous {
+            return Replayed::Unjudged("the run of its plan is vacuous now".into());
+        }
+
+        let known_bug = || outcome.counters.keys().find_map(|name| name.strip_prefix(KNOWN));
+        match signature(&outcome) {
+            Some(signature) => Replayed::Failed { signature, verdict: Some(outcome.verdict) },
+            None if let Some(bug) = known_bug() => Replayed::Failed { signature: bug.into(), verdict: None },
+            None if outcome.verdict == Verdict::Pass => Replayed::Passed,
+            None => Replayed::Unjudged(format!("its plan now ends as it declares, in: {}", outcome.verdict)),
+        }
     }
 
     fn planted(&self, input: &Input) -> Option<Bugs> {

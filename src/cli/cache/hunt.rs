@@ -13,12 +13,15 @@ use stormglass_cache_sim::storm;
 
 use super::{OnCache, results};
 use crate::base::visible_line;
-use crate::cli::hunt::{Args, FailOn, Searching, Watcher};
+use crate::cli::hunt::{Args, FailOn, Searching, Watcher, compare};
 use crate::cli::run::Format;
 use crate::cli::summary::Style;
 use crate::cli::system::Ended;
 use crate::cli::{BAD_INPUT, os, scenario};
-use crate::driver::{self, Enumeration, Event, Execution, Hunt, REPEAT_EVERY, Share, SystemKind, counted, shell_word};
+use crate::driver::{
+    self, EarlierHunt, Enumeration, Event, Execution, Header, Hunt, REPEAT_EVERY, Share, SystemKind, counted,
+    shell_word,
+};
 
 /// The storms that come with the program.
 const STORMS: &str = "scenarios/storms";
@@ -51,6 +54,10 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
 
     let enumeration = enumeration(&storms, args)?;
     let folder = args.folder();
+    let is_comparable = |header: &Header| header.system() == SystemKind::Cache;
+    let read = |against| EarlierHunt::read(against, against, &folder, &is_comparable);
+    let earlier = args.against.as_deref().map(read).transpose()?;
+
     let interrupted = os::interrupts();
     let is_over = || interrupted() || os::is_unread();
 
@@ -115,6 +122,9 @@ pub fn run(on: &OnCache, args: &Args) -> Ended {
     found.summary.end_hunt(hunted);
     found.judge(request.enumeration == Some(Enumeration::Whole) && args.shard.is_none());
     found.summary.require_faults();
+    if let Some(earlier) = &earlier {
+        compare(earlier, &mut found.summary, &folder, &is_over, &|plan| system.replay_earlier(plan));
+    }
     results::write_page(&found, spent, &folder);
 
     let style = Style::new(args.full, args.quiet);

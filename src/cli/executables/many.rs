@@ -15,8 +15,8 @@ use crate::cli::summary::{Style, print_problems, write_page};
 use crate::cli::system::Ended;
 use crate::cli::{hunt, merge, os, run};
 use crate::driver::{
-    self, Enumeration, Event, Execution, Hunt, Input, LoggedHunt, REPEAT_EVERY, Record as _, Replays, Rules, RunRecord,
-    Share, Summary, SystemKind, Tolerance, counted, shell_word,
+    self, EarlierHunt, Enumeration, Event, Execution, Header, Hunt, Input, LoggedHunt, REPEAT_EVERY, Record as _,
+    Replays, Rules, RunRecord, Share, Summary, SystemKind, Tolerance, counted, shell_word,
 };
 use crate::harness::search::failures::dashed;
 use crate::harness::search::hunt::Limits;
@@ -48,7 +48,7 @@ pub fn sweep(all: &[Named], args: &run::Args) -> Ended {
             ..request(named, args.jobs, folder.as_deref(), &interrupted)
         };
         let style = Style::new(args.full, true);
-        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, style, results })
+        carry_out(named, &request, None, Audience { format: args.format, is_quiet: args.quiet, style, results })
     })
 }
 
@@ -65,7 +65,13 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
     let mut limits = args.limits(1);
     limits.time = limits.time.map(|time| time / all.len() as u32);
 
-    each(all, args.format, |named, results| {
+    // A wrong folder must not show only after the hunts of other scenarios.
+    let mut hunts = Vec::new();
+    for named in all {
+        hunts.push((named, args.against.as_deref().map(|against| earlier_hunt(named, against, args)).transpose()?));
+    }
+
+    each(&hunts, args.format, |(named, earlier), results| {
         let folder = named.folder_in(&args.folder());
 
         let request = Hunt {
@@ -80,8 +86,30 @@ pub fn hunt(all: &[Named], args: &hunt::Args) -> Ended {
             ..request(named, args.jobs, Some(&folder), &is_over)
         };
         let style = Style::new(args.full, args.quiet);
-        carry_out(named, &request, Audience { format: args.format, is_quiet: args.quiet, style, results })
+        carry_out(
+            named,
+            &request,
+            earlier.as_ref(),
+            Audience { format: args.format, is_quiet: args.quiet, style, results },
+        )
     })
+}
+
+fn earlier_hunt(named: &Named, against: &Path, args: &hunt::Args) -> Result<EarlierHunt, String> {
+    let file = Path::new(&named.path).file_stem().unwrap_or_default().to_string_lossy();
+    let is_comparable = |header: &Header| {
+        let is_same_file = named.subfolder.is_none() || header.settings.get(FILE).is_some_and(|own| *own == *file);
+        header.system() == SystemKind::Executables && header.scenarios == [named.name()] && is_same_file
+    };
+
+    let merged =
+        if named.subfolder.is_some() { against.join(merged_name(named.name(), &file)) } else { against.into() };
+    EarlierHunt::read(against, &merged, &named.folder_in(&args.folder()), &is_comparable)
+}
+
+/// The subfolder of one among several scenarios that are merged.
+fn merged_name(name: &str, file: &str) -> String {
+    dashed(&format!("{name} {file}"))
 }
 
 /// With these numbers, the tries take about as long as the storms.
@@ -145,7 +173,7 @@ fn printer(named: &Named, format: Format, watcher: Watcher) -> impl Fn(&Input, &
     }
 }
 
-fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judged {
+fn carry_out(named: &Named, request: &Hunt<'_>, earlier: Option<&EarlierHunt>, audience: Audience<'_>) -> Judged {
     let watcher = Watcher::new(request, audience.is_quiet);
     let mut summary = new_summary(named.system.tolerance);
 
@@ -197,6 +225,10 @@ fn carry_out(named: &Named, request: &Hunt<'_>, audience: Audience<'_>) -> Judge
     // Only a hunt has a log. A range of seeds may well be meant to run without faults.
     if let Some(folder) = request.log {
         summary.require_faults();
+        if let Some(earlier) = earlier {
+            let replay = |plan: &Path| named.system.replay_earlier(plan);
+            hunt::compare(earlier, &mut summary, folder, request.execution.interrupted, &replay);
+        }
         write_page(&summary.page(summary.headline(named.name()), Vec::new()), folder);
     }
     let again = named.again(&Input::new(0, request.base.unwrap_or_default()));
@@ -218,7 +250,7 @@ pub fn merge(hunts: &[LoggedHunt], args: &merge::Args) -> Ended {
 
     each(&groups, args.format, |((name, file), hunts), results| {
         let subfolder =
-            |into: &PathBuf| if groups.len() > 1 { into.join(dashed(&format!("{name} {file}"))) } else { into.clone() };
+            |into: &PathBuf| if groups.len() > 1 { into.join(merged_name(name, file)) } else { into.clone() };
         let into = args.into.as_ref().map(subfolder);
 
         let mut merged = driver::merge::<RunRecord>(hunts, into.as_deref())?;

@@ -5,9 +5,11 @@
 //! | `verdict` | the verdicts and their exit codes |
 //! | `record` | one run, as each system converts it |
 //! | `lead` | what a summary says first about a failure |
+//! | `earlier` | which failures are new, still there or fixed since an earlier hunt |
 //! | `rules` | what a pass needs, and the table of what differs between systems |
 //! | `text`, `screen` | the summary for a terminal, for a pipe and for a browser |
 
+mod earlier;
 mod lead;
 mod record;
 mod rules;
@@ -18,6 +20,7 @@ mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub use self::earlier::{EarlierHunt, Replayed};
 pub use self::lead::Lead;
 pub use self::record::{Canary, NeedsClockStep, Record as RunRecord};
 pub use self::rules::{Duties, Rules};
@@ -120,6 +123,8 @@ pub struct Summary {
     counting_runs: BTreeMap<String, u64>,
     /// By the signature of a known bug: the runs that had it.
     known: BTreeMap<String, u64>,
+    /// Since an earlier hunt, each with its signature.
+    changes: Vec<(earlier::Change, String)>,
     gaps: Gaps,
     covered: Covered,
     /// By the kind of fault: the longest stall in milliseconds, and its seed.

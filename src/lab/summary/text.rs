@@ -146,7 +146,8 @@ impl Summary {
 
     /// What a reader must know about the runs, the most important first.
     fn plain_notes(&self) -> Vec<String> {
-        let mut lines = labelled("not covered", self.covered.lacking_claims());
+        let mut lines = self.change_lines();
+        lines.extend(labelled("not covered", self.covered.lacking_claims()));
         lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
         lines.extend(self.dependency_line());
         lines.extend(self.loss_line());
@@ -265,6 +266,7 @@ impl Summary {
         let columns_of_sites = self.sites.as_ref().map(SiteCoverage::columns).unwrap_or_default();
 
         let mut sections = vec![
+            lines("Since the earlier hunt", self.change_lines()),
             lines("Warnings", self.warnings.iter().cloned()),
             lines("Coverage", self.covered.lines()),
             Section::new("Longest stalls", &["FAULT", "SECONDS", "SEED"], stalls),

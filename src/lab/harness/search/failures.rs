@@ -170,19 +170,33 @@ pub fn shrunk(plan: &Path) -> PathBuf {
 /// # Errors
 /// As [`Store::keep`].
 pub fn join(from: &Path, into: &Path) -> io::Result<()> {
-    for from in files::folders(from)? {
-        let Ok(theirs) = kept_steps(&from) else { continue };
-        let to = into.join(from.file_name().unwrap_or_default());
-        let mut ours = if to.exists() { Some(kept_steps(&to)?) } else { None };
-        let runs: BTreeSet<Seen> = seen(&from).union(&seen(&to)).cloned().collect();
-        let others = slots(&from).filter_map(|slot| Some((Kept::read(&slot)?, slot)));
-        for (kept, source) in [(Kept::of_shortest(&from, theirs), from.clone())].into_iter().chain(others) {
-            add(&to, ours, &kept, |folder| copy_plan(&source, folder))?;
-            ours = Some(ours.map_or(kept.steps, |ours| ours.min(kept.steps)));
-        }
-        write_seen(&to, &runs)?;
+    all_in(from)?.iter().try_for_each(|failure| join_one(failure, into))
+}
+
+/// As [`join`], for one failure folder.
+pub(crate) fn join_one(from: &Path, into: &Path) -> io::Result<()> {
+    let theirs = kept_steps(from)?;
+    let to = into.join(from.file_name().unwrap_or_default());
+    let mut ours = if to.exists() { Some(kept_steps(&to)?) } else { None };
+    let runs: BTreeSet<Seen> = seen(from).union(&seen(&to)).cloned().collect();
+
+    let others = slots(from).filter_map(|slot| Some((Kept::read(&slot)?, slot)));
+    for (kept, source) in [(Kept::of_shortest(from, theirs), from.to_owned())].into_iter().chain(others) {
+        add(&to, ours, &kept, |folder| copy_plan(&source, folder))?;
+        ours = Some(ours.map_or(kept.steps, |ours| ours.min(kept.steps)));
     }
-    Ok(())
+    write_seen(&to, &runs)
+}
+
+/// The failure folders of a store.
+pub(crate) fn all_in(store: &Path) -> io::Result<Vec<PathBuf>> {
+    Ok(files::folders(store)?.into_iter().filter(|folder| kept_steps(folder).is_ok()).collect())
+}
+
+/// All plans of a failure folder, each after its shrunk form.
+pub(crate) fn plans_in(folder: &Path) -> Vec<PathBuf> {
+    let plans = [folder.to_owned()].into_iter().chain(slots(folder)).map(|folder| plan(&folder));
+    plans.flat_map(|plan| [shrunk(&plan), plan]).filter(|plan| plan.exists()).collect()
 }
 
 /// The folders for a signature's other plans.
