@@ -9,7 +9,7 @@ use stormglass_cache_sim::scenario::load;
 mod generated;
 
 /// All Markdown pages of the repository together have at most so many words.
-const MOST_WORDS: usize = 102_000;
+const MOST_WORDS: usize = 90_000;
 const MOST_LINES_OF_README: usize = 125;
 
 /// The folders of the repository. Any other folder of a checkout holds output, such as the failure folders of a hunt.

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use crate::cli::{program, text};
 
+mod accounts;
 mod antithesis;
 mod applications;
 mod compose;
