@@ -10,6 +10,7 @@ mod missing;
 mod named;
 mod restored;
 mod unfinished;
+mod unmounts;
 mod waiting;
 
 use std::collections::BTreeMap;

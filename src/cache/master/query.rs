@@ -112,7 +112,9 @@ impl Service {
 /// The files and links at and below `top` that are not on their way to an under-store, and may be in the cache alone.
 fn cache_only(state: &State, term: &Term, top: &str) -> FsResult<Page> {
     let mut files: BTreeSet<InodeId> = state.unstored_files(top)?.into_iter().collect();
-    files.retain(|file| !state.is_wanted(*file));
+    // No unmount waits for a file that lacks a block, but that block's worker may only be away.
+    let lacks_block = |file: InodeId| state.needed_blocks(file).iter().any(|block| term.workers.is_gone(*block));
+    files.retain(|file| !state.is_wanted(*file) || lacks_block(*file));
 
     // A file that could not be compared may be missing too.
     let missing = term.holds.missing(None).into_iter().map(|(file, _)| file);
