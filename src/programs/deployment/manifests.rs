@@ -18,6 +18,10 @@ const IDLE_KINDS: &str = "APIService CronJob CustomResourceDefinition Horizontal
 /// The same holds for these, which a real API server does not know either unless the manifests define them.
 const KINDS_OF_ADD_ONS: &str = "Gateway GRPCRoute HTTPRoute PodMonitor PodSecurityPolicy PrometheusRule Route ServiceMonitor VerticalPodAutoscaler";
 
+/// The API groups of Kubernetes itself that have a dot, without their ending `.k8s.io`.
+const GROUPS_OF_KUBERNETES: &str = "admissionregistration apiextensions apiregistration certificates coordination discovery \
+    events flowcontrol.apiserver networking node rbac.authorization resource scheduling storage";
+
 /// The names of hosts and of their addresses begin with the name of such an object.
 const KINDS_OF_HOSTS: [&str; 6] = ["DaemonSet", "Deployment", "Job", "Pod", "Service", "StatefulSet"];
 
@@ -90,9 +94,7 @@ pub fn load(paths: &[PathBuf], is_real: Option<bool>) -> Result<Deployment, Stri
             let has_no_replicas = root.get("spec").is_some_and(|spec| spec.text_at("replicas") == Ok(Some("0")));
             collect(&mut deployment, &root, has_no_replicas)?;
         }
-        if is_defined {
-            add_credentials(&mut deployment.secrets, &root);
-        }
+        add_custom_credentials(&mut deployment.secrets, &root);
         // The real API server judges the objects itself, and a node then refuses what it does not simulate.
         for (path, why) in if is_real { Vec::new() } else { reviewer.refusals(&text) } {
             refusals.push(nearest(&root, &path).error(why));
@@ -178,10 +180,8 @@ pub(super) fn collect_of_test(deployment: &mut Deployment, object: &Node) -> Res
         return Ok(());
     }
 
-    let is_custom = object.text_at("kind")?.is_some_and(|kind| deployment.operators.defined_kinds.contains(kind));
-    if is_custom {
-        add_credentials(&mut deployment.secrets, object);
-    }
+    add_custom_credentials(&mut deployment.secrets, object);
+
     // A test may name an image that must never start.
     collect(deployment, object, true)
 }
@@ -217,6 +217,19 @@ fn collect(deployment: &mut Deployment, node: &Node, has_no_replicas: bool) -> R
         Content::List(items) => items.iter().try_for_each(|item| collect(deployment, item, has_no_replicas)),
         Content::Map(entries) => entries.values().try_for_each(|value| collect(deployment, value, has_no_replicas)),
         Content::Null | Content::Text { .. } => Ok(()),
+    }
+}
+
+/// An operator may install its CRDs itself, so only the group of an object tells that it is a custom resource.
+fn add_custom_credentials(secrets: &mut Secrets, root: &Node) {
+    for object in root.items_at("items").iter().chain([root]) {
+        let version = object.text_at("apiVersion").ok().flatten().unwrap_or_default();
+        let group = version.split_once('/').map_or("", |(group, _)| group);
+
+        if group.contains('.') && !GROUPS_OF_KUBERNETES.split(' ').any(|own| group.strip_suffix(".k8s.io") == Some(own))
+        {
+            add_credentials(secrets, object);
+        }
     }
 }
 
@@ -264,4 +277,25 @@ fn collect_data(deployment: &mut Deployment, object: &Node, name: &str, is_secre
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_password_of_a_custom_resource_is_masked_without_its_crd_and_in_a_list() {
+        let pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: box}]}}";
+        let custom = "{apiVersion: db.example.org/v1, kind: Db, metadata: {name: b}, spec: {password: hunter2-secret}}";
+        let list = format!("{{apiVersion: v1, kind: List, items: [{custom}]}}");
+
+        for document in [custom, &list] {
+            let folder = tempfile::tempdir().unwrap();
+            let path = folder.path().join("all.yaml");
+            std::fs::write(&path, format!("{pod}\n---\n{document}\n")).unwrap();
+
+            let deployment = load(&[path], Some(true)).unwrap();
+            assert!(deployment.secrets.all().any(|(_, value)| value == "hunter2-secret"), "{document}");
+        }
+    }
 }
