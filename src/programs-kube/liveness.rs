@@ -6,15 +6,15 @@ use serde_json::Value;
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding};
 use stormglass_lab::Sim;
 
-use crate::plane::{Plane, list};
+use crate::plane::Plane;
 use crate::pod::Pod;
-use crate::readiness::{has_condition, time_to_fail};
+use crate::readiness::{has_condition, lasting_containers, time_to_fail};
 
 /// A server may need so long after a fault until it passes its probe again.
 const RECOVERY: Duration = Duration::from_secs(60);
 
 fn container_of<'a>(pod: &'a Value, name: &str) -> Option<&'a Value> {
-    list(&pod["spec"]["containers"]).iter().find(|own| own["name"] == name)
+    lasting_containers(pod).find(|own| own["name"] == name)
 }
 
 /// The liveness probe of a container that its kubelet stops, if nothing else explains the stop.

@@ -55,6 +55,12 @@ fn why_set_waits(set: &Value) -> Option<String> {
     })
 }
 
+/// The containers of a pod, and its native sidecars.
+pub fn lasting_containers(pod: &Value) -> impl Iterator<Item = &Value> {
+    let sidecars = list(&pod["spec"]["initContainers"]).iter().filter(|own| own["restartPolicy"] == "Always");
+    list(&pod["spec"]["containers"]).iter().chain(sidecars)
+}
+
 impl Cluster {
     /// Lets time pass until every node takes pods. The scheduler would otherwise put all replicas on the first one.
     pub(crate) fn wait_for_nodes(&self, sim: &Sim) {
@@ -78,8 +84,7 @@ impl Cluster {
         let mut longest = Duration::ZERO;
         for pod in self.plane.objects("pods") {
             let pod = &pod.value;
-            let probes =
-                list(&pod["spec"]["containers"]).iter().flat_map(|own| [&own["readinessProbe"], &own["livenessProbe"]]);
+            let probes = lasting_containers(pod).flat_map(|own| [&own["readinessProbe"], &own["livenessProbe"]]);
             for probe in probes.filter(|probe| !probe.is_null()) {
                 longest = longest.max(time_to_fail(probe));
             }

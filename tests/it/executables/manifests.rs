@@ -203,6 +203,21 @@ fn a_restart_by_a_liveness_probe_needs_a_fault() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn the_liveness_probe_of_a_native_sidecar_is_judged_too() {
+    let with_sidecar = |script: &str| {
+        let probe = "livenessProbe: {exec: {command: [sh, -c, 'test ! -e /hung']}, periodSeconds: 2}";
+        let sidecar = format!("{{name: proxy, image: 'box:1', restartPolicy: Always, args: ['{script}'], {probe}}}");
+        let manifests = MANIFESTS
+            .replace("      containers:\n", &format!("      initContainers: [{sidecar}]\n      containers:\n"));
+        cluster("steps: [wait: 50s, delete_pod: db-0]").with("all.yaml", &manifests)
+    };
+
+    with_sidecar("sleep 9999").exits(0, "run s.yaml");
+    let told = with_sidecar("sleep 35; : >/hung; sleep 9999").exits(11, "run s.yaml");
+    assert_has(&told, &["failed its liveness probe without a fault", "`proxy`"]);
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn a_hook_fails_the_run_by_a_crash_and_not_by_its_exit_code() {
     let with_hook = |script: &str| {
         let hook = format!("lifecycle: {{preStop: {{exec: {{command: [sh, -c, '{script}']}}}}}}");
