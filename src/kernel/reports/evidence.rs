@@ -158,6 +158,17 @@ fn note_collections(all: &[Recorded], after: &[Recorded], covered: &mut Covered)
         }
     }
 
+    // A reader goes on behind its last entry, so its `poll` does not see the loss of an earlier one.
+    let logs = keys_of(all, &[Function::Append]);
+    if !logs.is_empty() {
+        let lack = Lack::optional("the loss of entries that a reader had polled already; `list` each log in `checks`");
+        covered.require(
+            "each log was listed after the last fault",
+            logs.is_subset(&keys_of(after, &[Function::List])),
+            lack,
+        );
+    }
+
     if !keys_of(all, &[Function::Txn]).is_empty() {
         let has_read =
             after.iter().any(|one| is_ok(one) && matches!(one.call.action, Action::Transaction { reads: true, .. }));

@@ -134,6 +134,10 @@ impl Play<'_> {
 
         match Canary::of(outcome.verdict) {
             Canary::Missed if may_lose_all || has_known_bug_followed => Canary::Inconclusive,
+            // A server that is not ready without its data has ended the run before any check.
+            Canary::Noticed if outcome.verdict == Verdict::LivenessViolation && self.has_unready_server.get() => {
+                Canary::Inconclusive
+            }
             canary => canary,
         }
     }

@@ -84,6 +84,8 @@ pub struct Play<'s> {
     cured_by: RefCell<Option<String>>,
     /// What has stayed wrong for the whole of `ready_within`, in this run or in an earlier one.
     lasting_troubles: RefCell<BTreeSet<String>>,
+    /// Whether a wait for the servers has run out.
+    has_unready_server: Cell<bool>,
     /// The time of the deletion or the crash that has failed the run.
     harm_at: Cell<Option<SimTime>>,
 }
@@ -130,6 +132,7 @@ impl<'s> Play<'s> {
             suspicion: RefCell::default(),
             cured_by: RefCell::default(),
             lasting_troubles: RefCell::default(),
+            has_unready_server: Cell::default(),
             harm_at: Cell::new(None),
         }
     }
@@ -527,6 +530,7 @@ impl<'s> Play<'s> {
                 Some((first, _)) => {
                     let reasons: String = unready.iter().map(|(name, why)| format!("\n  `{name}`: {why}")).collect();
                     let advice = format!("{}; see `ready_within`", wait.time_given());
+                    self.has_unready_server.set(true);
                     let name = format!("is not ready after {after}");
                     let text = format!("{name}{reasons}\n  {advice}{}", self.runner().last_lines(first));
                     let failure = Failure::on(first, FailureKind::Stuck, Evidence::Finding(Finding::new(name, text)));

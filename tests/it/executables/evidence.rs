@@ -94,6 +94,21 @@ fn a_hunt_is_vacuous_if_no_check_notices_the_loss_of_all_data() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
+fn a_server_that_is_not_ready_without_its_data_says_nothing_about_the_checks() {
+    // The clocks begin at 1650359475, so only the first boot is healthy without the file.
+    let health = "{test: [CMD, sh, -c, '[ -e /stock ] || [ $$(date +%s) -lt 1650359485 ]'], interval: 1s}";
+    let compose =
+        format!("services: {{db: {{image: box, command: [sleep, '9999'], restart: always, healthcheck: {health}}}}}");
+    let scenario = "name: s\ncompose: c.yaml\nimages: {box: {paths: [/bin/sh, /bin/sleep, /bin/sync, /bin/date]}}\nfor: 20s\n\
+                    ready_within: 30s\nsteps: [kill: {target: db, restart_after: 100ms}]\n\
+                    setup: [{hosts: [db], command: [sh, -c, 'echo > /stock; sync']}]\n\
+                    checks: [{hosts: [db], command: [sh, -c, 'exit 0']}]";
+
+    let told = Place::new(scenario).with("c.yaml", &compose).exits(0, "hunt s.yaml --seeds 0..2");
+    assert!(!told.contains("the checks noticed a self-test"), "{told}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
 fn only_a_known_bug_after_the_loss_of_all_data_may_have_noticed_it() {
     let with_known_bug = |client: &str, check: &str| {
         Place::new(&format!(
