@@ -148,7 +148,9 @@ impl Named {
         // A run without a trace shows nothing.
         let has_failed =
             |outcome: &&Outcome| outcome.verdict == Verdict::Nondeterministic || outcome.trace_hash().is_empty();
-        let early = outcomes.iter().find(|outcome| !outcome.has_booted() && !has_failed(outcome));
+        // A difference says more than a boot that fails.
+        let has_difference = outcomes.iter().any(|outcome| outcome.verdict == Verdict::Nondeterministic);
+        let early = outcomes.iter().find(|outcome| !outcome.has_booted() && !has_failed(outcome) && !has_difference);
         let failed: Vec<&Outcome> = outcomes.iter().filter(has_failed).collect();
         let worst = failed.iter().map(|outcome| outcome.verdict).max().unwrap_or(Verdict::Pass);
 
