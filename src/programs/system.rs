@@ -145,9 +145,7 @@ impl Executables {
             return outcome;
         }
 
-        let plan =
-            json!({"seed": outcome.seed, "steps": steps, "tests": outcome.chosen_tests, "run_keys": outcome.run_keys});
-        let Some(Run { outcome: mut without, .. }) = self.run_plan(&plan) else {
+        let Some(Run { outcome: mut without, .. }) = self.rerun_with(&outcome, &steps) else {
             return outcome;
         };
         let has_hidden_loss =
@@ -159,6 +157,12 @@ impl Executables {
         without.message +=
             "\n  the run itself ended in a data loss, and this is the same run without the steps that excused it";
         without
+    }
+
+    /// The same run with other steps.
+    fn rerun_with(&self, outcome: &Outcome, steps: &[Planned]) -> Option<Run<Outcome>> {
+        let Outcome { seed, chosen_tests, run_keys, .. } = outcome;
+        self.run_plan(&json!({"seed": seed, "steps": steps, "tests": chosen_tests, "run_keys": run_keys}))
     }
 
     /// Whether a step is a restore that may lose data, or hits a database whose loss an HTTP service has inherited.
@@ -201,7 +205,7 @@ impl Executables {
 
         let signature = outcome.signature()?;
         take_rerun(&self.clock_reruns_left, &signature)?;
-        let again = self.run_plan(&json!({"seed": outcome.seed, "steps": steps}))?;
+        let again = self.rerun_with(outcome, &steps)?;
         Some(NeedsClockStep(again.ending.signature() != Some(&signature)))
     }
 
