@@ -67,7 +67,7 @@ pub struct Args {
     #[arg(long, value_name = "DIR", default_value = "failures")]
     pub failures: PathBuf,
     /// The output folder of an earlier hunt: say which failures are new, still there, or fixed.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", conflicts_with = "shard")]
     pub against: Option<PathBuf>,
     /// Keep the runs that reach new coverage in this folder, which hunts and shards can share, and run mutations of
     /// them.

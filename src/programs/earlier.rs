@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde_json::json;
+use stormglass_lab::__private::Planned;
 use stormglass_lab::__private::driver::{Ending, Replayed, SystemUnderTest};
 
 use crate::{Executables, Scenario, Verdict};
@@ -15,6 +16,10 @@ impl Executables {
             Ok(earlier) => earlier,
             Err(why) => return Replayed::Unjudged(format!("its plan cannot be read: {why}")),
         };
+        if earlier.name != self.scenario().name {
+            return Replayed::Unjudged(format!("its plan is of the scenario `{}`", earlier.name));
+        }
+
         let plan = json!({
             "seed": earlier.seed.unwrap_or_default(),
             "steps": earlier.all_steps().unwrap_or_default(),
@@ -41,14 +46,20 @@ impl Executables {
             return Replayed::Failed { signature, verdict: None };
         }
 
-        // In a long plan, other timing lets some step meet a host that is down. So each kind of fault must act once.
-        let steps = outcome.answer.planned().iter().zip(outcome.answer.results());
-        let kinds = Vec::from_iter(steps.map(|(step, result)| (step.act().map(|act| act.kind.name), result.has_acted)));
-        let mut earlier_kinds = recorded.acted.iter().filter_map(|number| kinds.get(number.checked_sub(1)?)?.0);
-
-        match earlier_kinds.find(|kind| !kinds.contains(&(Some(kind), true))) {
-            Some(kind) => Replayed::Unjudged(format!("`{kind}` has no effect in its plan any more")),
-            None => Replayed::Passed,
+        let steps = Vec::from_iter(outcome.answer.planned().iter().zip(outcome.answer.results()));
+        for (step, result) in recorded.acted.iter().filter_map(|number| steps.get(number.checked_sub(1)?)) {
+            let has_stand_in = steps.iter().any(|(other, result)| result.has_acted && is_alike(step, other));
+            if !result.has_acted && !has_stand_in {
+                return Replayed::Unjudged(format!("`{}` has no effect any more", step.line()));
+            }
         }
+        Replayed::Passed
     }
+}
+
+/// In a long plan, other timing lets some fault meet a host that is down. The same fault at another time stands in for
+/// it. Nothing stands in for a trigger.
+fn is_alike(one: &Planned, other: &Planned) -> bool {
+    let (Planned::Act(one), Planned::Act(other)) = (one, other) else { return false };
+    (one.kind.name, &one.target, &one.to) == (other.kind.name, &other.target, &other.to)
 }

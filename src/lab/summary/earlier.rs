@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{Summary, Verdict};
+use super::{Failed, Summary, Verdict};
 use crate::driver::{Header, find_hunts};
 use crate::harness::search::failures::{self, REPORT};
 use crate::harness::wording::counted;
@@ -69,7 +69,7 @@ impl EarlierHunt {
     ) -> Result<Self, String> {
         let stores = match find_hunts(&[folder.to_owned()]) {
             Ok(hunts) => hunts.into_iter().filter(|hunt| comparable(&hunt.header)).map(|hunt| hunt.folder).collect(),
-            Err(_) if merged.join(REPORT).exists() => vec![merged.to_owned()],
+            Err(_) if merged.join(REPORT).exists() && !failures::plan(merged).exists() => vec![merged.to_owned()],
             Err(why) => return Err(format!("--against: {why}")),
         };
         if stores.is_empty() {
@@ -141,11 +141,16 @@ impl Summary {
                 Replayed::Failed { signature, verdict } => (signature, verdict),
             };
 
+            if now == signature {
+                if let Some(verdict) = verdict {
+                    self.runs += 1;
+                    self.failures.insert(now, Failed { verdict, runs: 1, ..Failed::default() });
+                }
+                return Change::StillInPlan;
+            }
+
             if let Some(verdict) = verdict.filter(|_| !self.failures.contains_key(&now)) {
                 self.problems.push((verdict, format!("the earlier plan {} fails with {now}", plan.display())));
-            }
-            if now == signature {
-                return Change::StillInPlan;
             }
             doubt.get_or_insert(format!("its plan now fails with {now}"));
         }
