@@ -75,6 +75,8 @@ pub fn explain<S: SystemUnderTest>(failure: &Failure<'_, S>, outcome: &S::Outcom
     let _ = writeln!(text, "  fails with {failed} of {}", counted(args.runs, "other seed", "other seeds"));
     if let Some(pass) = nearest_pass {
         let _ = write!(text, "\npasses if {}; {}", visible_line(&pass.change), pass.contrast.text(os::out_columns()));
+    } else {
+        text += "  no passing run near it was found to compare it with\n";
     }
 
     os::out(&text);

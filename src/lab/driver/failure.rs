@@ -170,12 +170,15 @@ impl<'a, S: SystemUnderTest> Failure<'a, S> {
         let mut neighbours = neighbours(&self.plan, &parts).into_iter().take_while(|_| !(effort.is_over)());
         let (change, plan, run) = neighbours.find_map(passing)?;
 
-        let step = |at| system.step(&self.plan, at, outcome).0;
+        let step = |place| {
+            let (step, at) = system.step(&self.plan, place, outcome);
+            format!("`{step}` of {:.2} s", at.as_secs_f64())
+        };
         let change = match change {
-            Change::Earlier(at, by) => format!("`{}` comes {:.2} s earlier", step(at), by.as_secs_f64()),
-            Change::Later(at, by) => format!("`{}` comes {:.2} s later", step(at), by.as_secs_f64()),
+            Change::Earlier(at, by) => format!("{} comes {:.2} s earlier", step(at), by.as_secs_f64()),
+            Change::Later(at, by) => format!("{} comes {:.2} s later", step(at), by.as_secs_f64()),
             Change::Seed(seed) => format!("the seed is {seed}"),
-            Change::Without(at) => format!("`{}` is left out", step(at)),
+            Change::Without(at) => format!("{} is left out", step(at)),
         };
         let contrast = Contrast::of_pages(&self.page_of(&self.plan, outcome)?, &self.page_of(&plan, &run.outcome)?)?;
         Some(NearestPass { change, contrast })

@@ -97,9 +97,11 @@ fn lines_of(page: &str) -> Option<Vec<Line>> {
     // The starts and the ends of processes follow from the faults.
     let logs = logs.into_iter().filter(|(.., text)| !text.starts_with("boot ") && !text.starts_with("exit "));
     lines.extend(logs.map(|(at, host, _, text)| line(at, host, text)));
+    // A request without an answer has no time at which the runs differ.
     for Request { host, from, until, call, outcome } in operations {
-        let answer = outcome.as_deref().unwrap_or("no answer");
-        lines.push(line(until.unwrap_or(from), host, format!("{call} → {answer}")));
+        if let Some((until, answer)) = until.filter(|until| *until > from).zip(outcome) {
+            lines.push(line(until, host, format!("{call} → {answer}")));
+        }
     }
 
     lines.sort_by(|one, other| one.seconds.total_cmp(&other.seconds));
