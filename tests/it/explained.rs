@@ -63,7 +63,7 @@ fn a_lost_entry_has_its_path_in_both_reports() {
     let (report, page) = reports(&["planted-ack-before-durable", "--seed", "0"]);
 
     for told in [report, page["account"].to_string()] {
-        for part in ["` acknowledged `", "had that entry in its journal at", "undid unsynced changes"] {
+        for part in ["` acknowledged `", "was first seen with that entry at", "after `power_loss masters"] {
             assert!(told.contains(part), "{part:?} is not in\n{told}");
         }
     }

@@ -30,6 +30,13 @@ fn acknowledgement(write: &Operation, Acknowledged { at, entry }: Acknowledged, 
     format!("{who} acknowledged `{}` at {at:.3}, as entry {} of term {}", write.call, entry.index, entry.term)
 }
 
+/// Ends a sentence about an entry that a master had, and has lacked later.
+fn describe_loss(had: SimTime, lacked: SimTime, record: &RunRecord) -> String {
+    let fault = record.faults.iter().rfind(|fault| fault.effects > 0 && (had..=lacked).contains(&fault.at));
+    let after = fault.map(|fault| format!(", after `{}` at {:.3}", fault.fault, fault.at)).unwrap_or_default();
+    format!(", and was seen without it at {lacked:.3}{after}")
+}
+
 /// What the observations of each master say about the entry. Returns the hosts of the masters that had it, too.
 fn journals(entry: LogId, record: &RunRecord) -> (Vec<String>, BTreeSet<HostId>) {
     let has_entry = |seen: &&MasterObservation| seen.log.iter().any(|digest| digest.id == entry);
@@ -47,11 +54,9 @@ fn journals(entry: LogId, record: &RunRecord) -> (Vec<String>, BTreeSet<HostId>)
             continue;
         };
 
-        let end = own
-            .find(lacks_entry)
-            .map(|seen| format!(", and was seen without it at {:.3}", seen.at))
-            .unwrap_or_default();
-        sentences.push(format!("`{name}` had that entry in its journal at {:.3}{end}", first.at));
+        let lacking = own.find(lacks_entry);
+        let end = lacking.map(|seen| describe_loss(first.at, seen.at, record)).unwrap_or_default();
+        sentences.push(format!("`{name}` was first seen with that entry at {:.3}{end}", first.at));
         hosts.insert(first.host);
     }
     (sentences, hosts)
@@ -83,7 +88,11 @@ impl Runner<'_, Simulated<'_>> {
 
     /// For the first violation that is a loss.
     pub(super) fn lost_path_table(&self, outcome: &Outcome, record: &RunRecord) -> Option<Table> {
-        let (write, has_lost_bytes) = outcome.violations.iter().find_map(|violation| match violation {
+        // After a stale read, a write may only seem to be lost.
+        let violations = outcome.violations.iter();
+        let mut violations = violations.take_while(|violation| !matches!(violation, Violation::StaleRead { .. }));
+
+        let (write, has_lost_bytes) = violations.find_map(|violation| match violation {
             Violation::LostAckedWrite { write, .. } | Violation::ResurrectedEntry { removed_by: write, .. } => {
                 Some((write, false))
             }

@@ -24,7 +24,7 @@ fn is_named_as_log(path: &str) -> bool {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     let has_ending = [".log", ".out", ".err"].iter().any(|ending| name.ends_with(ending));
 
-    has_ending || name.contains(".log.") || folder.contains("/var/log") || folder.ends_with("/logs")
+    has_ending || name.contains(".log.") || folder.contains("/var/log")
 }
 
 /// Many a write-ahead log has such a name too.
@@ -50,7 +50,8 @@ impl Process {
             line.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
                 let text = plain(masked(&String::from_utf8_lossy(&line)).trim_end());
-                self.kernel.reporter.show_line_of_file(key.0, &masked(&key.1), &text);
+                // A colour code may have hidden a secret from the first mask.
+                self.kernel.reporter.show_line_of_file(key.0, &masked(&key.1), &masked(&text));
                 line.clear();
             }
         }

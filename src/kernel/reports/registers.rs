@@ -152,7 +152,9 @@ pub fn check(all: &[Recorded]) -> (Vec<Problem>, Option<NoOrder<Call, Answer>>) 
         let name = name_of(&wrong, calls);
         if names.insert(name) {
             let finding = Finding { wider_name: Some(NO_ORDER.into()), ..Finding::new(name, wrong.to_string()) };
-            let evidence = wrong.last_change(&Register(NOTHING.into())).into_iter().chain(wrong.first_stuck());
+            // No write is lost if a read finds a value that nobody wrote.
+            let write = wrong.last_change(&Register(NOTHING.into())).filter(|_| name != UNKNOWN_VALUE);
+            let evidence = write.into_iter().chain(wrong.first_stuck());
             problems.push(Problem::Violated(finding, evidence.map(|operation| operation.call.number).collect()));
         }
         first_wrong.get_or_insert(wrong);

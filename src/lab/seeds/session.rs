@@ -91,6 +91,9 @@ pub struct Answer {
     /// For its HTML report.
     #[serde(skip)]
     pub(super) notes: Vec<String>,
+    /// For its HTML report: the data loss that is its verdict.
+    #[serde(skip)]
+    pub loss: Option<String>,
 }
 
 impl Answer {
@@ -157,7 +160,8 @@ impl Session {
             Err(error) => fail(&error.to_string()),
         };
         (sim.timeline, sim.alone) = (timeline, true);
-        sim.trail = trail;
+        sim.trail = trail.clone();
+        sim.lab().disks.listen_to_files(Box::new(move |at, host, file, call| trail.note_call(at, host, file, call)));
         sim.storms.borrow_mut().variation = variation.unwrap_or_default();
         sim.storms.borrow_mut().probe = probe;
         if let Some(surveyor) = surveyor {
@@ -249,6 +253,7 @@ impl Session {
             counts: sim.reporter.counts(),
             machine: sim.reporter.machine(),
             notes: Vec::new(),
+            loss: None,
             cuts,
             needed_cut,
         };
@@ -269,19 +274,18 @@ impl Session {
             let answer = operation.answer.as_ref().map(|(at, answer)| (*at, answer.as_str()));
             sim.timeline.operation(&lane, asker, (operation.call.0, &operation.call.1), answer);
         }
+
+        let failure = answer.failure.as_ref().map(|(at, message)| Violation::new(Some(*at), FAILURE, message));
+        let loss = answer.loss.as_ref().map(|loss| Violation::new(None, "loss", loss));
         let summary = Summary {
             scenario: name.into(),
             seed: seed.to_string(),
             verdict: verdict.into(),
-            as_declared: answer.failure.is_none(),
+            as_declared: failure.is_none() && loss.is_none(),
             trace: answer.trace_hash.clone(),
             again: again.into(),
             ended: answer.ended,
-            violations: answer
-                .failure
-                .iter()
-                .map(|(at, message)| Violation::new(Some(*at), FAILURE, message))
-                .collect(),
+            violations: Vec::from_iter(failure.or(loss)),
             account: answer.account.clone(),
             lost: Vec::new(),
             evidence,
@@ -294,7 +298,7 @@ impl Session {
 
 fn tap_of(trail: Trail, mut surveyor: Option<Tap>) -> Tap {
     Box::new(move |event, host| {
-        trail.note(event);
+        trail.note_event(event);
         if let Some(surveyor) = &mut surveyor {
             surveyor(event, host);
         }

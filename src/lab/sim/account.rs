@@ -14,6 +14,7 @@ use super::step::StepKind;
 use super::trail::Copy;
 use crate::base::{HostId, SimTime, visible_line};
 use crate::harness::step_kinds::{OnDisk, OnProcess};
+use crate::harness::wording::counted;
 use crate::markers::{Exchange, LostWrite};
 use crate::world::disk::Undone;
 
@@ -74,7 +75,9 @@ impl Path<'_> {
         let start = format!("`{}` began `{}` at {began:.6}", self.name(*host), brief(self.write));
 
         match self.answerer {
-            Some(answerer) => format!("{start}, and `{}` acknowledged it at {answered:.6}", self.name(answerer)),
+            Some(answerer) => {
+                format!("{start}, and had the acknowledgement of `{}` at {answered:.6}", self.name(answerer))
+            }
             None => format!("{start}, and it was acknowledged at {answered:.6} without a message from another host"),
         }
     }
@@ -94,12 +97,12 @@ impl Path<'_> {
             (None, Some(_)) => "did not sync that file before its power loss".into(),
             (None, None) => "never synced that file".into(),
         };
-        format!("`{name}` wrote {} at {:.6}, and {sync}", copy.file, copy.written)
+        format!("meanwhile `{name}` wrote {} at {:.6}, and {sync}", copy.path, copy.written)
     }
 
     fn storage(&self) -> Vec<String> {
         if self.copies.is_empty() {
-            return vec!["no host made a write call to a file before that acknowledgement".into()];
+            return vec!["no host made a write call to a data file before that acknowledgement".into()];
         }
 
         let mut sentences = Vec::from_iter(self.copies.iter().take(FILES).map(|copy| self.describe_copy(copy)));
@@ -122,14 +125,14 @@ impl Path<'_> {
                 continue;
             }
 
-            let is_copy = |copy: &Copy, file: &Undone| copy.host == host && *copy.file == file.path;
             let mut files = Vec::from_iter(&files);
-            files.sort_by_key(|file| !self.copies.iter().any(|copy| is_copy(copy, file)));
+            files.sort_by_key(|undone| self.copies.iter().all(|copy| copy.file != undone.file));
 
-            // A synced copy may well outlive the loss of later writes to its file.
             let destroyed = self.places_of_copies(|copy| {
-                let was_synced = copy.synced.is_some_and(|synced| synced <= at);
-                files.iter().any(|file| is_copy(copy, file) && (file.has_lost_name() || !was_synced))
+                let has_lost = |undone: &&Undone| {
+                    undone.file == copy.file && copy.bytes.iter().any(|bytes| undone.has_lost(bytes))
+                };
+                files.iter().any(has_lost)
             });
             let sentence = Undone::sentence(&self.name(host), &files).unwrap_or_default();
             blows.push(Blow { at, sentence, destroyed, is_destructive: true });
@@ -152,9 +155,10 @@ impl Path<'_> {
 
     fn other_fault(&self, fault: &PastFault) -> Option<Blow> {
         let PastFault { text, from, .. } = fault;
-        let is_fault = Origin { kind: fault.kind, step: None }.is_fault() && effect_on_disk(fault) != OnDisk::Restores;
+        let is_of_checks = Origin { kind: fault.kind, step: None }.is_of_checks();
+        let is_on_volumes = matches!(effect_on_disk(fault), OnDisk::Restores | OnDisk::TakesSnapshot);
         let holder = *self.holders.iter().find(|host| fault.hosts.contains(&self.name(**host)))?;
-        if !is_fault || fault.until < self.write.began || *from > self.until {
+        if is_of_checks || is_on_volumes || fault.until < self.write.began || *from > self.until {
             return None;
         }
 
@@ -167,7 +171,7 @@ impl Path<'_> {
             let files = match self.sim.trail.last_write(holder, self.write.began, *from) {
                 _ if !self.copies.is_empty() => String::new(),
                 Some((file, at)) => format!(", which had last written {file} at {at:.6}"),
-                None => ", which had still made no write call to a file".into(),
+                None => ", which had still made no write call to a data file".into(),
             };
             format!("`{text}` at {from:.6} stopped `{}`{files}", self.name(holder))
         };
@@ -192,28 +196,47 @@ impl Path<'_> {
             blows.retain(|blow| blow.is_destructive);
         }
         blows.sort_by_key(|blow| blow.at);
+        // A partition has a fault for each of its links.
+        blows.dedup_by(|later, earlier| later.at == earlier.at && !later.is_destructive && !earlier.is_destructive);
 
         let mut left = BTreeSet::from_iter(0..self.copies.len());
         let mut sentences = Vec::new();
+        let mut untold = 0;
         for Blow { sentence, destroyed, .. } in blows {
             left.retain(|place| !destroyed.contains(place));
             if left.is_empty() && !destroyed.is_empty() {
                 sentences.push(format!("{sentence}; that destroyed the last of those copies"));
-                break;
+                return sentences;
             }
+
             if sentences.len() < FAULTS || !destroyed.is_empty() {
                 sentences.push(sentence);
+            } else {
+                untold += 1;
             }
         }
 
+        if untold > 0 {
+            sentences.push(format!("{} hit these hosts", counted(untold, "more fault", "more faults")));
+        }
         if sentences.is_empty() && !self.holders.is_empty() {
             sentences.push("no fault hit any of these hosts from then on".into());
         }
+        sentences.extend(left.first().map(|place| self.describe_survivor(&self.copies[*place])));
         sentences
     }
 
+    fn describe_survivor(&self, copy: &Copy) -> String {
+        format!(
+            "no power loss or restore undid that write of `{}` to {}; so it held other data, or the change was lost in \
+             another way, as in a recovery or a failover",
+            self.name(copy.host),
+            copy.path
+        )
+    }
+
     fn wrong_answer(&self, read: &Exchange) -> String {
-        let when = format!("the violation showed at {:.6}, in the answer to `{}`", read.answered, brief(read));
+        let when = format!("`{}` began at {:.6}, and got the wrong answer", brief(read), read.began);
         match self.sim.trail.answerer(read) {
             Some(host) if self.holders.contains(&host) => format!("{when} from `{}`", self.name(host)),
             Some(host) => format!(

@@ -4,28 +4,33 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::rc::Rc;
 
 use crate::base::{HostId, SimTime};
 use crate::markers::Exchange;
 use crate::trace::{Event, Kind};
+use crate::world::disk::{FileCall, FileId};
 
-/// The trail keeps so many moves, of 40 bytes each.
-const MOVES: usize = 1 << 20;
+/// The trail keeps so many moves, of 64 bytes each.
+const MOVES: usize = 1 << 19;
+/// Nobody keeps data there, and an access log is written for each request.
+const LOGS: &str = "/var/log/";
 
 enum Move {
     /// Its data has arrived at this host.
     Delivered(HostId),
-    Wrote(Rc<str>),
-    Synced(Rc<str>),
+    OnFile(FileId, FileCall),
 }
 
 /// A file that a host has written while an operation was under way, after data from the client had reached that host.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Copy {
     pub host: HostId,
-    pub file: Rc<str>,
+    pub file: FileId,
+    pub path: Rc<str>,
+    /// The time of the first of those writes, and the bytes of each.
     pub written: SimTime,
+    pub bytes: Vec<Range<usize>>,
     /// The end of the next sync of that file.
     pub synced: Option<SimTime>,
 }
@@ -35,20 +40,26 @@ pub(super) struct Copy {
 pub(crate) struct Trail(Rc<RefCell<VecDeque<(SimTime, HostId, Move)>>>);
 
 impl Trail {
-    pub fn note(&self, event: &Event) {
-        let Some(host) = event.host else { return };
-        let latest = match &event.kind {
-            Kind::Net { what: "data" | "fin", bytes: 1.., peer, .. } if *peer != host => Move::Delivered(*peer),
-            Kind::Disk { what: "write", file, .. } => Move::Wrote(file.clone()),
-            Kind::Disk { what: "sync", file, .. } => Move::Synced(file.clone()),
-            _ => return,
-        };
+    pub fn note_event(&self, event: &Event) {
+        if let (Some(host), Kind::Net { what: "data" | "fin", bytes: 1.., peer, .. }) = (event.host, &event.kind)
+            && *peer != host
+        {
+            self.add(event.at, host, Move::Delivered(*peer));
+        }
+    }
 
+    pub fn note_call(&self, at: SimTime, host: HostId, file: FileId, call: FileCall) {
+        if !matches!(&call, FileCall::Write(path, _) if path.contains(LOGS)) {
+            self.add(at, host, Move::OnFile(file, call));
+        }
+    }
+
+    fn add(&self, at: SimTime, host: HostId, latest: Move) {
         let mut moves = self.0.borrow_mut();
         if moves.len() == MOVES {
             moves.pop_front();
         }
-        moves.push_back((event.at, host, latest));
+        moves.push_back((at, host, latest));
     }
 
     /// Whether it still has all moves from this time on.
@@ -79,7 +90,7 @@ impl Trail {
         last
     }
 
-    /// The first write of each such file. The client's own files count only if no other host has answered.
+    /// Each such file. The client's own files count only if no other host has answered.
     pub(super) fn copies(&self, exchange: &Exchange) -> Vec<Copy> {
         let bystander = self.answerer(exchange).map(|_| exchange.host);
         let mut reached = BTreeSet::from([exchange.host]);
@@ -87,14 +98,27 @@ impl Trail {
 
         self.visit(exchange.began, SimTime::NEVER, &mut |at, host, own| {
             let is_reached = at <= exchange.answered && reached.contains(&host);
-            let place_of = |file: &Rc<str>| copies.iter().position(|copy| copy.host == host && copy.file == *file);
+            let place_of = |file: &FileId| copies.iter().position(|copy| copy.file == *file);
 
             match own {
                 Move::Delivered(to) if is_reached => _ = reached.insert(*to),
-                Move::Wrote(file) if is_reached && Some(host) != bystander && place_of(file).is_none() => {
-                    copies.push(Copy { host, file: file.clone(), written: at, synced: None });
+                Move::OnFile(file, FileCall::Write(path, bytes)) if is_reached && Some(host) != bystander => {
+                    let place = place_of(file).unwrap_or(copies.len());
+                    if place == copies.len() {
+                        copies.push(Copy {
+                            host,
+                            file: *file,
+                            path: path.clone(),
+                            written: at,
+                            bytes: Vec::new(),
+                            synced: None,
+                        });
+                    }
+                    copies[place].bytes.push(bytes.clone());
                 }
-                Move::Synced(file) if let Some(place) = place_of(file) => _ = copies[place].synced.get_or_insert(at),
+                Move::OnFile(file, FileCall::Sync) if let Some(place) = place_of(file) => {
+                    copies[place].synced.get_or_insert(at);
+                }
                 _ => {}
             }
         });
@@ -105,7 +129,7 @@ impl Trail {
     pub(super) fn last_write(&self, writer: HostId, from: SimTime, until: SimTime) -> Option<(Rc<str>, SimTime)> {
         let mut last = None;
         self.visit(from, until, &mut |at, host, own| match own {
-            Move::Wrote(file) if host == writer => last = Some((file.clone(), at)),
+            Move::OnFile(_, FileCall::Write(path, _)) if host == writer => last = Some((path.clone(), at)),
             _ => {}
         });
         last
@@ -115,6 +139,7 @@ impl Trail {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::world::disk::DiskId;
 
     const CLIENT: HostId = HostId(0);
     const PRIMARY: HostId = HostId(1);
@@ -123,31 +148,32 @@ mod tests {
 
     #[test]
     fn only_the_hosts_that_an_operation_has_reached_answer_it_and_hold_it() {
-        let data = |peer| Kind::Net { what: "data", peer, conn: 0, bytes: 1, digest: 0 };
-        let disk = |what, file: &str| Kind::Disk { what, file: file.into(), bytes: 1 };
-        let events = [
-            (PRIMARY, disk("write", "/before")),
-            (CLIENT, data(PRIMARY)),
-            (REPLICA, disk("write", "/unrelated")),
-            (PRIMARY, disk("sync", "/log")),
-            (PRIMARY, disk("write", "/log")),
-            (PRIMARY, data(REPLICA)),
-            (REPLICA, disk("write", "/log")),
-            (PRIMARY, data(CLIENT)),
-            (OTHER, data(CLIENT)),
-            (CLIENT, disk("write", "/output")),
-            (PRIMARY, disk("write", "/after")),
-            (PRIMARY, disk("sync", "/log")),
+        let file = |inode| FileId { disk: DiskId(0), inode };
+        let write = |inode, path: &str| Move::OnFile(file(inode), FileCall::Write(path.into(), 0..1));
+        let moves = [
+            (PRIMARY, write(1, "/before")),
+            (CLIENT, Move::Delivered(PRIMARY)),
+            (REPLICA, write(2, "/unrelated")),
+            (PRIMARY, Move::OnFile(file(3), FileCall::Sync)),
+            (PRIMARY, write(3, "/log")),
+            (PRIMARY, Move::Delivered(REPLICA)),
+            (REPLICA, write(4, "/log")),
+            (PRIMARY, Move::Delivered(CLIENT)),
+            (OTHER, Move::Delivered(CLIENT)),
+            (CLIENT, write(5, "/output")),
+            (PRIMARY, write(6, "/after")),
+            (PRIMARY, Move::OnFile(file(3), FileCall::Sync)),
         ];
 
         let trail = Trail::default();
-        for (at, (host, kind)) in (0..).zip(events) {
-            trail.note(&Event { at: SimTime(at), host: Some(host), kind });
+        for (at, (host, own)) in (0..).zip(moves) {
+            trail.add(SimTime(at), host, own);
         }
 
         let exchange = Exchange { host: CLIENT, call: String::new(), began: SimTime(1), answered: SimTime(9) };
-        let copy = |host, written, synced| Copy { host, file: "/log".into(), written: SimTime(written), synced };
+        let copies =
+            Vec::from_iter(trail.copies(&exchange).iter().map(|copy| (copy.host, copy.written.0, copy.synced)));
         assert_eq!(trail.answerer(&exchange), Some(PRIMARY));
-        assert_eq!(trail.copies(&exchange), [copy(PRIMARY, 4, Some(SimTime(11))), copy(REPLICA, 6, None)]);
+        assert_eq!(copies, [(PRIMARY, 4, Some(SimTime(11))), (REPLICA, 6, None)]);
     }
 }

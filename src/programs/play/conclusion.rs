@@ -54,7 +54,8 @@ impl Play<'_> {
         answer.warnings.extend(self.warnings_of_operator());
         evidence::take_known_losses(&mut losses, self.scenario, &mut answer);
         let loss = evidence::loss(&losses, &self.session.sim.reporter().restores(), self.scenario);
-        answer.add_notes(outages.lines().into_iter().chain(loss.clone()).collect());
+        let loss_beside = loss.clone();
+        answer.add_notes(outages.lines());
         if outages.moves() > 0 {
             answer.counts.insert("failovers".into(), outages.moves());
         }
@@ -88,6 +89,11 @@ impl Play<'_> {
             }
         };
 
+        if verdict == Verdict::DataLoss {
+            answer.loss = Some(message.clone());
+        } else {
+            answer.add_notes(Vec::from_iter(loss_beside));
+        }
         // A known bug has no report.
         if answer.failure.is_none() && verdict != Verdict::DataLoss {
             answer.account.clear();

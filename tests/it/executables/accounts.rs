@@ -22,6 +22,7 @@ servers:
       - |
         if [ ! -e /version ]; then : >/version; sync; echo 3 >/version; fi
         printf 'the password is hunter2-' >>/db.log; echo is-secret >>/db.log
+        printf 'in colour: hunter2-\033[1mis-secret\n' >>/db.log
         if [ ! -s /version ]; then echo 'the version is unknown' >>/db.log; exit 1; fi
         echo 'ready for clients'; sleep 9999
 for: 60s
@@ -58,6 +59,27 @@ fn explain_shows_the_lines_in_which_the_nearest_passing_run_differs() {
     let json: serde_json::Value = serde_json::from_str(&place.exits(0, &format!("{explain} --format json"))).unwrap();
     assert_has(&json["nearest_pass"]["failing"].to_string(), &["the version is unknown"]);
     assert!(!json["nearest_pass"]["passing"].to_string().contains("the version is unknown"), "{json}");
+}
+
+#[cfg_attr(feature = "all-tests", test)]
+fn a_plan_whose_trigger_no_longer_fires_fixes_nothing() {
+    let scenario = |line: &str, faults: &str| {
+        let script =
+            format!("[ ! -e /lock ] || exit 1; sleep 8; : >/lock; echo {line}; sleep 0.01; rm /lock; sleep 999");
+        format!(
+            "name: s\nimage: {{paths: [/bin/sh, /bin/sleep, /bin/rm]}}\nfor: 30s\nmay_lose: [db]\n{faults}\n\
+             servers: [{{hosts: [db], command: [sh, -c, '{script}']}}]\nchecks: [{{hosts: [admin], command: [sleep, '0']}}]"
+        )
+    };
+    let kill = "kill: {target: db, restart_after: 1s}";
+    let steps = format!("steps: [wait: 1s, {kill}, moment: {{says: compacting, on: db, then: {{{kill}}}}}]");
+
+    let place = Place::new(&scenario("compacting", &steps));
+    place.exits(15, "hunt s.yaml --seeds 0..1 --failures earlier");
+
+    let reworded = place.with("s.yaml", &scenario("merging", "storm: {only: [freeze]}"));
+    let told = reworded.exits(0, "hunt s.yaml --seeds 0..4 --against earlier");
+    assert_has(&told, &["not judged: exit-status-1", "has no effect any more"]);
 }
 
 #[cfg_attr(feature = "all-tests", test)]

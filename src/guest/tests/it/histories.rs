@@ -113,12 +113,12 @@ fn a_register_that_does_not_sync_is_caught() {
 fn a_lost_write_has_its_path() {
     let path = [
         "`test` began `Write(7)` at",
-        "and `db` acknowledged it at",
+        "and had the acknowledgement of `db` at",
         "`db` wrote /value at",
         "and synced that file at",
         "went back to its snapshot at",
         "that destroyed the last of those copies",
-        "in the answer to `Read` from `db`",
+        "and got the wrong answer from `db`",
     ];
     fails_with(&path, |sim| {
         start_server(sim, Guest::new());

@@ -458,7 +458,7 @@ function sentence(tag, text, otherwise) {
   };
 
   // The pieces with odd numbers are the times, in seconds.
-  const pieces = text.split(/(?<=\b(?:at|since) |^ +)(\d+\.\d{3,})\b/);
+  const pieces = text.split(/(?<=\b(?:at|since) |^ +)(\d+\.\d{3,})\b(?!\.\d)/);
   line.append(...pieces.map((piece, number) => {
     if (number % 2 === 0) return piece;
     return Object.assign(document.createElement("a"), { href: "#", textContent: piece, onclick: leadTo(piece * 1e6) });

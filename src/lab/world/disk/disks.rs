@@ -19,7 +19,7 @@ use super::files::Tables;
 use super::flusher::Flusher;
 use super::fs::FileSystem;
 use super::store_calls::StoreCalls;
-use super::undone::Undone;
+use super::undone::{FileListener, Undone};
 use crate::base::{HostId, ProcessId, Seed, SimTime};
 use crate::rt::backend::FileKind;
 use crate::rt::errno;
@@ -103,6 +103,7 @@ pub struct Disks {
     crash_states: Cell<u8>,
     pub(super) read_listener: RefCell<Option<ReadListener>>,
     pub(super) store_calls: StoreCalls,
+    pub(super) file_listener: RefCell<Option<FileListener>>,
     pub(super) undone: RefCell<Vec<Undone>>,
 }
 
@@ -174,6 +175,7 @@ impl Disks {
             crash_states: Cell::new(0),
             read_listener: RefCell::new(None),
             store_calls: StoreCalls::default(),
+            file_listener: RefCell::default(),
             undone: RefCell::default(),
             now: Rc::new(now),
             process: Rc::new(process),

@@ -16,6 +16,7 @@ use super::fault::Pages;
 use super::fs::{FileSystem, Inode, Scope};
 use super::status::FileId;
 use super::store_calls::NEXT_TURN;
+use super::undone::FileCall;
 use crate::base::{HostId, ProcessId};
 use crate::rt::backend::{DiskSpace, FileKey, FileKind, Files, Metadata, OpenFlags, Stalled, SyncKey, Timed, tell};
 use crate::rt::errno;
@@ -445,6 +446,8 @@ impl Files for Disks {
             }
             if let Ok(n) = result {
                 told("write", &handle.path, n);
+                let written = FileCall::Write(handle.path.clone(), offset as usize..offset as usize + n);
+                self.note_call(handle.owner.host, FileId { disk: handle.owner.disk, inode: handle.inode }, written);
             }
             result
         })
@@ -500,6 +503,9 @@ impl Files for Disks {
             ended = Err(errno::error(errno::EIO));
         }
         told(if ended.is_ok() { "sync" } else { "sync failed" }, &sync.path, 0);
+        if ended.is_ok() {
+            self.note_call(sync.host, FileId { disk: sync.disk, inode: sync.inode }, FileCall::Sync);
+        }
         ended
     }
 

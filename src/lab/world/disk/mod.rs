@@ -19,7 +19,7 @@
 //! | `files.rs` | the same as `rt`'s backend: handles and the file calls |
 //! | `status.rs` | what guests need besides: inodes, links, modes and times |
 //! | `page_cache.rs` | what the kernel needs for holes, mappings and partial syncs |
-//! | `undone.rs` | what a power loss has done to each file, for the reports |
+//! | `undone.rs` | what programs and power losses have done to each file, for the reports |
 //! | `watched.rs` | a disk that holds an under-store |
 //! | `store_calls.rs` | the calls on such a disk, one by one |
 //!
@@ -58,6 +58,7 @@ pub use fs::FileSystem;
 #[doc(hidden)]
 pub use status::{Attributes, FileId, Status};
 pub(crate) use store_calls::{StoreCall, stepped_line};
+pub(crate) use undone::FileCall;
 pub use undone::Undone;
 
 /// Bytes that a disk writes all or not at all.
