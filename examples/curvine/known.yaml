@@ -31,3 +31,5 @@
 - files-are-stale-after-their-fsync
 - files-are-torn-after-their-fsync
 - files-are-unreadable-after-their-fsync
+# The same, in a file whose removal was lost too.
+- reads-returned-bytes-that-nobody-wrote
