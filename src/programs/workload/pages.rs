@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use http::{Response, StatusCode};
+use http::Response;
 use serde_json::Value;
 use stormglass_lab::__private::{Evidence, Failure, FailureKind, Finding, Lack};
 use stormglass_lab::Sim;
@@ -37,8 +37,6 @@ struct Page {
     service: String,
     port: u16,
     path: String,
-    /// Whether a status of 4xx is a failure too. A linked page may show an item that has expired since.
-    must_be_found: bool,
 }
 
 /// The replicas of the team's services: each with its service, its name and its host.
@@ -52,11 +50,6 @@ pub struct Pages {
     working: RefCell<Vec<Page>>,
     /// Each with the host that does not serve it after the faults, and that host's answer.
     broken: RefCell<Vec<(Page, String, Error)>>,
-}
-
-/// Our own visits may reach a rate limit.
-fn is_refusal(status: StatusCode) -> bool {
-    status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS
 }
 
 fn texts_in(value: &Value, found: &mut Vec<String>) {
@@ -145,14 +138,9 @@ impl Pages {
     /// A replica that does not serve the page, with its answer.
     async fn visit(&self, page: &Page, replicas: &Replicas) -> Option<(Page, String, Error)> {
         for (_, name, host) in replicas.iter().filter(|(service, ..)| *service == page.service) {
-            let error = match self.get(*host, page.port, &page.path).await {
-                Ok(response) if page.must_be_found && is_refusal(response.status()) => {
-                    Error::Failed(format!("status {}", response.status().as_u16()))
-                }
-                Ok(_) => continue,
-                Err(error) => error,
-            };
-            return Some((page.clone(), name.clone(), error));
+            if let Err(error) = self.get(*host, page.port, &page.path).await {
+                return Some((page.clone(), name.clone(), error));
+            }
         }
         None
     }
@@ -180,7 +168,6 @@ impl Pages {
 
             let mut paths = vec!["/".to_owned()];
             paths.extend(self.health_paths(service, port));
-            let fixed_paths = paths.clone();
             let location = front.headers().get("location").and_then(|value| value.to_str().ok());
             paths.extend(links_in(&format!("href={} ", location.unwrap_or_default()), port));
             paths.extend(links_in(front.body(), port));
@@ -188,11 +175,7 @@ impl Pages {
             let mut seen = BTreeSet::new();
             paths.retain(|path| seen.insert(path.clone()));
             for path in paths.into_iter().take(MOST_PAGES) {
-                let must_be_found = fixed_paths.contains(&path);
-                let mut page = Page { service: service.clone(), port, path, must_be_found };
-
-                // Many an API has no page `/`.
-                page.must_be_found = must_be_found && self.visit(&page, &replicas).await.is_none();
+                let page = Page { service: service.clone(), port, path };
                 if self.visit(&page, &replicas).await.is_none() && self.visit(&page, &replicas).await.is_none() {
                     self.working.borrow_mut().push(page);
                 }
@@ -277,7 +260,7 @@ impl Workload for Pages {
             self.reporter.note_covered(|covered| covered.claim(&claim, broken.is_empty(), lack));
         }
 
-        let Some((Page { service, port, path, .. }, host, error)) = broken.first() else { return Vec::new() };
+        let Some((Page { service, port, path }, host, error)) = broken.first() else { return Vec::new() };
         let text = format!(
             "does not serve `GET {}` on port {port} after the faults: {error}\n  \
              it served that page before the faults, and had {:?} without a fault; see `ready_within`",

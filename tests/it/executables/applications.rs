@@ -202,12 +202,6 @@ fn without_tests_the_linked_pages_show_a_stale_address_or_connection() {
 }
 
 #[cfg_attr(feature = "all-tests", test)]
-fn a_front_page_that_is_no_longer_found_does_not_work() {
-    let outage = "steps: [wait: 1s, kill: {target: db, restart_after: 3s}]";
-    assert_has(&shop("drops-routes", &[outage]).exits(11, "run s.yaml"), &["`GET /` on port 80", "status 404"]);
-}
-
-#[cfg_attr(feature = "all-tests", test)]
 fn a_service_that_dies_with_its_peer_is_reported_and_fails_on_request() {
     assert_has(&shop("exits", &[RESTART]).exits(0, "run s.yaml"), &["`web` exited while a peer was down"]);
 

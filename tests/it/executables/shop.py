@@ -135,9 +135,7 @@ class Shop(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
     def do_GET(self) -> None:
-        if self.path == "/" and outages and "drops-routes" in BUGS:
-            self.answer(404)
-        elif self.path == "/":
+        if self.path == "/":
             self.answer(200, '<a href="/visits">visits</a>')
         elif self.path == "/visits":
             self.answer(200, count_visit())
