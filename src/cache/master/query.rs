@@ -53,7 +53,8 @@ impl Service {
             Query::Repair { path } => Box::pin(self.reload_page(term, &path, Trust::Store)).await?,
             Query::CacheOnly { path } => {
                 self.confirm(term).await?;
-                self.replica.read(|state, _| cache_only(state, term, &path))?
+                let stranded = self.stranded_files(term, &path);
+                self.replica.read(|state, _| cache_only(state, term, &path, &stranded))?
             }
         };
         Ok((0, MasterAnswer::Page(page)))
@@ -107,14 +108,25 @@ impl Service {
         let bytes = HiddenBytes(rest[..rest.len().min(backup::PART_BYTES)].to_vec());
         Ok(Page::Backup { id, length: file.len() as u64, bytes })
     }
+
+    /// The pending files below `top` that lack a block. No unmount waits for them, but that block's worker may only be away.
+    fn stranded_files(&self, term: &Term, top: &str) -> BTreeSet<InodeId> {
+        let pending: Vec<_> = self.replica.read(|state, _| {
+            let files = state.unstored_files(top).into_iter().flatten();
+            files.filter(|file| state.is_wanted(*file)).map(|file| (file, state.needed_blocks(file))).collect()
+        });
+
+        // The registry of workers locks the replica too.
+        let stranded =
+            pending.into_iter().filter(|(_, blocks)| blocks.iter().any(|block| term.workers.is_gone(*block)));
+        stranded.map(|(file, _)| file).collect()
+    }
 }
 
 /// The files and links at and below `top` that are not on their way to an under-store, and may be in the cache alone.
-fn cache_only(state: &State, term: &Term, top: &str) -> FsResult<Page> {
+fn cache_only(state: &State, term: &Term, top: &str, stranded: &BTreeSet<InodeId>) -> FsResult<Page> {
     let mut files: BTreeSet<InodeId> = state.unstored_files(top)?.into_iter().collect();
-    // No unmount waits for a file that lacks a block, but that block's worker may only be away.
-    let lacks_block = |file: InodeId| state.needed_blocks(file).iter().any(|block| term.workers.is_gone(*block));
-    files.retain(|file| !state.is_wanted(*file) || lacks_block(*file));
+    files.retain(|file| !state.is_wanted(*file) || stranded.contains(file));
 
     // A file that could not be compared may be missing too.
     let missing = term.holds.missing(None).into_iter().map(|(file, _)| file);
