@@ -295,7 +295,7 @@ mod tests {
             std::fs::write(&path, format!("{pod}\n---\n{document}\n")).unwrap();
 
             let deployment = load(&[path], Some(true)).unwrap();
-            assert!(deployment.secrets.all().any(|(_, value)| value == "hunter2-secret"), "{document}");
+            assert!(deployment.secrets.all().any(|(value, _)| value == "hunter2-secret"), "{document}");
         }
     }
 }

@@ -8,6 +8,10 @@ const LASTING: Duration = Duration::from_secs(20);
 
 /// The storm of each of 300 seeds, on three servers of which one leads.
 fn storms(kinds: &[&'static str]) -> Vec<Timed> {
+    for_each_seed(kinds, |drawing, generator| drawing.draw(generator))
+}
+
+fn for_each_seed(kinds: &[&'static str], faults: impl Fn(&Drawing<'_>, &Generator<'_>) -> Timed) -> Vec<Timed> {
     let servers = Vec::from(["n1", "n2", "n3"].map(String::from));
     let cast = Cast { exposed: servers.clone(), machines: servers.clone(), clients: vec!["c".into()], servers };
     let roles = [Role { name: "leader".into(), hosts: cast.servers.clone() }];
@@ -27,7 +31,7 @@ fn storms(kinds: &[&'static str]) -> Vec<Timed> {
         stretch: 1,
         brief: false,
     };
-    (0..300).map(|seed| drawing.draw(&Generator { seed: Seed(seed), ..usual })).collect()
+    (0..300).map(|seed| faults(&drawing, &Generator { seed: Seed(seed), ..usual })).collect()
 }
 
 #[test]
@@ -58,20 +62,21 @@ fn some_storms_are_a_series_of_one_kind_of_crash_that_mostly_waits_for_syncs() {
 }
 
 #[test]
-fn some_sparse_storms_crash_a_server_soon_after_its_long_absence() {
-    let has_relapse = |storm: &&Timed| {
-        let [earlier @ .., (at, last)] = &storm[..] else { return false };
-        let is_its_absence = |(began, episode): &(Duration, Episode)| {
-            let act = &episode.acts[0];
-            let lasting = act.lasting.unwrap_or_default().0;
-            let is_soon_after = (*began + lasting..*began + lasting + LASTING / 4).contains(at);
-            act.target == last.acts[0].target && lasting > LASTING / 14 && is_soon_after
-        };
-        storm.len() <= 3 && last.acts[0].kind.name == "kill" && earlier.iter().any(is_its_absence)
-    };
+fn every_second_absence_is_soon_followed_by_a_crash_of_the_same_server() {
+    let began = Duration::from_secs(2);
+    let lasting = Duration::from_secs(5);
+    let all = for_each_seed(&["kill", "freeze"], |drawing, generator| {
+        let rng = &mut generator.seed.stream("test", 0);
+        let absence = Act::draw("freeze", "n2".into(), |_, _| None, Span(lasting), rng).unwrap();
+        Vec::from_iter(drawing.relapse(&vec![(began, Episode::single(absence))], generator))
+    });
 
-    let count = storms(&["kill", "freeze", "partition"]).iter().filter(has_relapse).count();
-    assert!(count >= 12, "{count}");
+    let relapses = Vec::from_iter(all.iter().flatten());
+    assert!((120..180).contains(&relapses.len()), "{}", relapses.len());
+    for (at, Episode { acts, .. }) in relapses {
+        assert!((began + lasting..=began + lasting + LASTING / 4).contains(at), "{at:?}");
+        assert_eq!((acts[0].kind.name, &*acts[0].target), ("kill", "n2"));
+    }
 }
 
 #[test]
